@@ -15,8 +15,8 @@ import (
 
 // These errors are returned by Validate. They are shared and must not be modified.
 var (
-	errKeyTooLarge   = resp.Err("the key is longer than 512 KiB")
-	errValueTooLarge = resp.Err("a value or element is longer than max-value-bytes")
+	errKeyTooLarge   = resp.Err("the key is longer than 512 KiB; the command was not executed")
+	errValueTooLarge = resp.Err("a value or element is longer than max-value-bytes; the command was not executed")
 	errExpands       = resp.Err(
 		"the payload expands by more than max-value-bytes; add the elements in pieces")
 )

@@ -62,7 +62,8 @@ func TestBufferLimit_RejectsAConnectionThatBuffersTooMuch(t *testing.T) {
 			baseline := h.Server.Buffers.Used()
 			reply := hog.Exchange(test.first)
 			for i := 0; i < 300 && !strings.Contains(reply, "buffer-limit"); i++ {
-				reply = hog.Exchange(test.again)
+				// Vary the word, because a key that is watched again uses no memory.
+				reply = hog.Exchange(strings.Replace(test.again, "xxx", fmt.Sprintf("%03d", i), 1))
 				if used := h.Server.Buffers.Used(); used > testBufferLimit {
 					t.Fatalf("Buffers.Used() = %d, want at most %d", used, testBufferLimit)
 				}

@@ -246,8 +246,8 @@ func TestExec_RechecksPermissionsAndLimitsSize(t *testing.T) {
 	// Watched keys count toward the size of a transaction. The fourth key of 300 KiB exceeds the
 	// limit of 1 MiB.
 	key := "shop:" + strings.Repeat("k", 300<<10)
-	for range 3 {
-		c.Want("+OK", "WATCH", key)
+	for _, suffix := range []string{"a", "b", "c", "a"} { // a key that is watched again counts once
+		c.Want("+OK", "WATCH", key+suffix)
 	}
 	c.Want("-ERR the transaction is too large...", "WATCH", key)
 }

@@ -1,5 +1,7 @@
 package resp
 
+import "math"
+
 // Limits holds the maximum sizes that a Parser accepts. A request that exceeds them is a protocol
 // error.
 type Limits struct {
@@ -13,9 +15,9 @@ type Limits struct {
 }
 
 // DefaultLimits returns the limits for an authenticated connection, before the server's settings
-// are applied.
+// are applied. As in Redis, only the size of a command limits its number of arguments in practice.
 func DefaultLimits() Limits {
-	return Limits{MaxArgs: 1 << 20, MaxBulk: 512 << 20, MaxQuery: 1 << 30, MaxInline: 64 << 10}
+	return Limits{MaxArgs: math.MaxInt32, MaxBulk: 512 << 20, MaxQuery: 1 << 30, MaxInline: 64 << 10}
 }
 
 // UnauthenticatedLimits returns the limits for a client that has not authenticated yet.

@@ -10,9 +10,9 @@ import (
 // by its bytes. To encode a body incrementally, record start := len(dst), call BeginCommand, append
 // each argument with AppendSized, and then call FinishCommand(dst, start, n).
 
-// maxCommandArgs is the maximum number of arguments in a command, including the command name. The
-// same limit applies to RESP.
-const maxCommandArgs = 1 << 20
+// MaxArgsBeforeV6 is the largest number of arguments, including the command name, that release 0.5.0
+// can decode. In later releases, only the size of the frame limits their number.
+const MaxArgsBeforeV6 = 1 << 20
 
 const commandHeader = 1 + 4
 
@@ -42,8 +42,8 @@ func (c *CommandArgs) Decode(body []byte) error {
 	}
 	c.RESPVersion = body[0]
 	// Each argument takes at least 4 bytes, for its length.
-	err := c.begin(body[1:], 4, maxCommandArgs)
-	if err == ErrBatchTooLarge || (err == nil && c.Len() == 0) {
+	err := c.begin(body[1:], 4, math.MaxUint32)
+	if err == nil && c.Len() == 0 {
 		return ErrNoCommand
 	}
 	return err

@@ -50,7 +50,7 @@ var (
 	ErrUnknownLevel   = &Error{InvalidArgument, "unknown consistency, acks or durability level"}
 	ErrBadExpiry      = &Error{InvalidArgument, "expiry is zero or too far in the future"}
 	ErrBadTopology    = &Error{InvalidArgument, "topology refers to a node that it does not list"}
-	ErrNoCommand      = &Error{InvalidArgument, "command is empty or has too many arguments"}
+	ErrNoCommand      = &Error{InvalidArgument, "command is empty"}
 	ErrBackup         = &Error{InvalidArgument, "invalid combination of backup partition, token and offset"}
 	ErrRESPVersion    = &Error{InvalidArgument, "RESP version must be 2 or 3"}
 	ErrTopologyLimits = &Error{TooLarge, "topology has too many partitions"}

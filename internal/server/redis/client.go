@@ -138,7 +138,7 @@ type clientNames struct{ Name, LibName, LibVersion string }
 // ACL LOG entries hold copies of these names.
 const MaxNameBytes = 1 << 10
 
-var ErrLongName = resp.Errf("a name may be at most %d bytes long", MaxNameBytes)
+var ErrLongName = resp.Errf("a name may be at most %d bytes long; nothing was changed", MaxNameBytes)
 
 // checkName returns an error if name is too long or contains anything but visible ASCII characters.
 // what describes the name in the error message.

@@ -37,7 +37,8 @@ type transaction struct {
 	// database.
 	stateful bool
 
-	watched []request.Check
+	watched   []request.Check
+	isWatched map[string]bool // the keys in watched
 	// watchSlots is the slot-to-partition table at the time of the first WATCH.
 	watchSlots *ring.Table
 	// watchedPartitions lists the distinct partitions of the watched keys, according to watchSlots.
@@ -54,9 +55,9 @@ type transactionBuffers struct {
 var transactionPool = sync.Pool{New: func() any { return new(transactionBuffers) }}
 
 const (
-	maxQueuedCommands = 1 << 16
-	maxWatchedKeys    = 1 << 16
-	argOverhead       = 32 // memory used by an argument in addition to its bytes
+	// maxWatchedKeys stays below the number of missing keys whose absence a partition can prove.
+	maxWatchedKeys = 1 << 16
+	argOverhead    = 32 // memory used by an argument in addition to its bytes
 	// maxPooledTransactionBytes is the size of the largest transaction whose buffers are returned
 	// to the pool.
 	maxPooledTransactionBytes = 8 << 10
@@ -68,8 +69,9 @@ var (
 	errNestedMulti         = resp.Err("MULTI calls can not be nested")
 	errWatchInMulti        = resp.Err("WATCH inside MULTI is not allowed")
 	errExecAbort           = resp.NewError("EXECABORT", "Transaction discarded because of previous errors.")
-	errTransactionTooLarge = resp.Err("the transaction is too large: see max-query-bytes")
-	errTooManyWatched      = resp.Errf("too many watched keys: a connection may watch at most %d", maxWatchedKeys)
+	errTransactionTooLarge = resp.Err("the transaction is too large for max-query-bytes; nothing was executed")
+	errTooManyWatched      = resp.Errf(
+		"too many watched keys: a connection may watch at most %d; nothing was executed", maxWatchedKeys)
 )
 
 // memoryOf returns the number of bytes needed to store a copy of args.
@@ -169,7 +171,7 @@ func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 		return request.ErrSearchInMulti
 	case spec.Role == command.RoleRejected:
 		return request.ErrNotInMulti
-	case t.bytes+size > int(s.settings().MaxQueryBytes), len(t.queue) == maxQueuedCommands:
+	case t.bytes+size > int(s.settings().MaxQueryBytes):
 		return errTransactionTooLarge
 	}
 	t.bytes += size

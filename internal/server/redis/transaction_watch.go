@@ -35,15 +35,15 @@ func redirects(code string) bool {
 // versions have arrived.
 func handleWatch(s *frontEnd, cmd call) {
 	t := &s.transaction
-	size := memoryOf(cmd.args[1:])
+	added := t.unwatched(cmd.args[1:])
 	switch {
 	case t.open:
 		s.out.Error(errWatchInMulti)
 		return
-	case len(t.watched)+len(cmd.args) > maxWatchedKeys:
+	case len(t.watched)+len(added) > maxWatchedKeys:
 		s.out.Error(errTooManyWatched)
 		return
-	case t.bytes+size > int(s.settings().MaxQueryBytes):
+	case t.bytes+memoryOf(added) > int(s.settings().MaxQueryBytes):
 		s.out.Error(errTransactionTooLarge)
 		return
 	}
@@ -65,17 +65,30 @@ func handleWatch(s *frontEnd, cmd call) {
 	slots := s.conn.Backend.Slots()
 	tracked := s.tracked
 	s.tracked = nil // WATCH does not count as reading the keys
-	s.submit(cmd.spec, cmd.args, func(start int) { finishWatch(s, keys, size, slots, start) })
+	s.submit(cmd.spec, cmd.args, func(start int) { finishWatch(s, keys, slots, start) })
 	s.tracked = tracked
 	if s.conn.Queue.Tail != nil && !s.conn.Postponed {
 		s.stopUntil(s.conn.Queue.Tail, nil)
 	}
 }
 
+// unwatched returns the keys that the connection is not watching yet, each of them once. It stops
+// when it has found more than a connection may watch.
+func (t *transaction) unwatched(keys [][]byte) (added [][]byte) {
+	seen := map[string]bool{}
+	for _, key := range keys {
+		if !t.isWatched[string(key)] && !seen[string(key)] && len(added) <= maxWatchedKeys {
+			seen[string(key)] = true
+			added = append(added, key)
+		}
+	}
+	return added
+}
+
 // finishWatch records the versions in the backend's reply, which begins at offset start in the
-// output, and replaces that reply with "OK". size is the memory used by keys, and slots is the slot
-// table at the time of the WATCH.
-func finishWatch(s *frontEnd, keys [][]byte, size int, slots *ring.Table, start int) {
+// output, and replaces that reply with "OK". slots is the slot table at the time of the WATCH. As in
+// Redis, a key that is already watched keeps the version from its first WATCH.
+func finishWatch(s *frontEnd, keys [][]byte, slots *ring.Table, start int) {
 	t := &s.transaction
 	versions, ok := request.Elements(s.out.Buf[start:], len(keys))
 	if !ok {
@@ -83,16 +96,21 @@ func finishWatch(s *frontEnd, keys [][]byte, size int, slots *ring.Table, start 
 	}
 	if len(t.watched) == 0 {
 		t.watchSlots = slots
+		t.isWatched = map[string]bool{}
 	}
 	for i, key := range keys {
+		if t.isWatched[string(key)] {
+			continue
+		}
+		t.isWatched[string(key)] = true
+		t.bytes += len(key) + argOverhead
 		text, _, _ := resp.CutReply(versions[i])
 		version, _ := strconv.ParseUint(string(text.Bulk), 10, 64)
-		t.watched = append(t.watched, request.Check{Key: key, Version: version})
+		t.watched = append(t.watched, request.Check{Key: slices.Clone(key), Version: version})
 		if partition := t.watchSlots.Of(key); !slices.Contains(t.watchedPartitions, partition) {
 			t.watchedPartitions = append(t.watchedPartitions, partition)
 		}
 	}
-	t.bytes += size
 	s.out.Truncate(start)
 	s.out.OK()
 }

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
@@ -25,6 +26,19 @@ func (s *Shared) versionGate() *clusterversion.Gate {
 		return s.Cluster.Version()
 	}
 	return s.NodesVersion
+}
+
+// CheckArgumentCount returns an error if some node of the cluster could not decode a command with n
+// arguments.
+func (s *Shared) CheckArgumentCount(n int) error {
+	if n <= wire.MaxArgsBeforeV6 {
+		return nil
+	}
+	feature := fmt.Sprintf("a command with more than %d arguments", wire.MaxArgsBeforeV6)
+	if err := s.versionGate().Check(feature, clusterversion.V6); err != nil {
+		return wire.NewError(wire.InvalidArgument, err.Error()+"; nothing was executed")
+	}
+	return nil
 }
 
 // Starting reports whether this process is a node that has not yet caught up with the current state

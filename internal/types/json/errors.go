@@ -25,7 +25,7 @@ var (
 // Errors for limits that are specific to VegaDB.
 var (
 	errTooLarge    = command.ErrDocumentTooLarge
-	errLongPath    = resp.Err("the path is longer than 64 KiB")
+	errLongPath    = resp.Err("the path is longer than 64 KiB; the command was not executed")
 	errManyMatches = resp.Err("the path selects the same values too often")
 	errLongPattern = resp.Err("the regular expression is too large")
 	errFormat      = resp.Err("FORMAT is not supported, except as STRING or JSON in JSON.GET and JSON.SET")
