@@ -221,8 +221,8 @@ test-many-cpus: ## Check that the results of some integration tests do not depen
 # write is retried several times.
 check-all: TIMED_TEST := ManyKeys_DelayNoWrite
 check-all: export RAPID_SEED := $(or $(RAPID_SEED),$(shell date +%s))
-check-all: check test-packaging test-container test-browser test-encodings ## Run the pre-release checks with fresh seeds: check,
-## test-packaging, test-container, test-browser, test-encodings, the long tests and the exercises.
+check-all: check test-limits test-packaging test-container test-browser test-encodings ## Run the pre-release checks with fresh seeds: check,
+## test-limits, test-packaging, test-container, test-browser, test-encodings, the long tests and the exercises.
 	$(TEST) -count=1 -timeout 1h -tags long ./...
 	$(call TEST_IN,embedded) -count=1 -timeout 1h -tags long -skip '$(TIMED_TEST)'
 	$(call TEST_IN,embedded) -count=1 -timeout 1h -tags long -run '$(TIMED_TEST)'
@@ -261,6 +261,10 @@ test-cluster: ## Test real servers under crashes, network partitions and disk fa
 	VEGADB_TEST_REQUIRE=1 $(REQUIRE_TESTS) sh -c "\
 		$(GO) test -tags integration -count=1 -timeout 0 -v ./internal/testkit/clustertest ./test/processes -run '$(RUN)' && \
 		$(GO) test -tags long -count=1 -timeout 0 -v -p 1 -parallel 1 ./test/faults -lasting $(TIME) -seed $(SEED) -run '$(RUN)' $(ARGS)"
+
+.PHONY: test-limits
+test-limits: ## Reach and exceed the limits in docs/limits.md, including the expensive ones.
+	$(TEST) -tags integration -count=1 -timeout 30m ./test/limits -expensive
 
 .PHONY: test-memory
 test-memory: ## Fill servers in real cgroups and check that none is OOM-killed.
