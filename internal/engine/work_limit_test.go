@@ -21,7 +21,7 @@ func TestWorkLimit_CoversAllWritesOfARequest(t *testing.T) {
 	} {
 		const call = "redis.pcall(unpack(ARGV))"
 		once := `EVAL "return ` + call + `" 0 ` + line + "\r\n"
-		if got := c.DoAll(once); strings.Contains(got, "work-limit") {
+		if got := c.Do(strings.TrimSpace(once)); strings.Contains(got, "work-limit") {
 			t.Errorf("%s returned %q, want success", line, got)
 		}
 		for mode, request := range map[string]string{
