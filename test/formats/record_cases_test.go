@@ -80,6 +80,11 @@ var fixCases = []fixCase{{
 	name:    "ValueLimitError",
 	setup:   lines("SETRANGE {a}full 65535 x"),
 	request: words("SETRANGE {a}full 65536 x"),
+}, {
+	name:     "WorkWeights",
+	setup:    lines("SETRANGE {a}scanned 60000 x"),
+	settings: map[string]string{"work-limit": "10000"},
+	request:  words("BITOP OR {a}weighted" + strings.Repeat(" {a}scanned", 12)),
 }}
 
 // readCases lists the fixes that change only the reply of a long read; see TestRecord_Reads.
