@@ -35,9 +35,10 @@ func (s *Proposer) Write(r *request.Request, route *dataset.Route, out *request.
 	w.begin(&s.sender, r, route, out)
 	err := w.encode(r)
 	if err == nil && len(w.parts) > 0 {
-		err = w.propose(r.Now)
+		err = w.propose(w.holdExpiry(r))
 	}
 	if err != nil || len(w.parts) == 0 {
+		w.releaseHold()
 		w.end(out, err)
 		return false
 	}
