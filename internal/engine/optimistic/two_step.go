@@ -110,6 +110,10 @@ func (c *clusterCommitter) usesExpiredKey(j *job) bool {
 // retried on this node. If only one partition changed, it saves the failed confirmation, with which
 // the next attempt can succeed even if that partition keeps changing.
 func (j *job) prepareRetry(failed *remote.Confirmation, quick bool) bool {
+	// A slow job has already made its attempts on another node, and needs a reservation.
+	if j.slow && j.request.ForCoordinator {
+		return false
+	}
 	j.conflicts++
 	j.confirmation = nil
 	if failed.HasOneBusyPartition(j.used) {
@@ -134,6 +138,9 @@ func (j *job) promote() bool {
 	j.outcome = outcomeOpen
 	j.err = nil
 	j.conflicts = 0
+	if j.slow {
+		j.conflicts = 1 // so that the first reservation lasts long enough
+	}
 	j.misses = 0
 	j.confirmation = nil
 	return true
