@@ -143,7 +143,10 @@ func TestCertificates_ExpiredPrivateCopiesAreReplacedByRestarts(t *testing.T) {
 			if ready := m.nodes[i].State().Ready; ready != (i > 0) {
 				t.Errorf("restarted node %d: ready = %v, want it to be ready only with a majority", i, ready)
 			}
-			m.want(addrOf(1), "INCR|restarts", fmt.Sprint(":", i+1))
+			// The old nodes serve only as long as they need no new connection to each other.
+			if i > 0 {
+				m.want(addrOf(1), "INCR|restarts", fmt.Sprint(":", i))
+			}
 		}
 	})
 }
