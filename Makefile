@@ -491,5 +491,7 @@ bench-guide: ## Regenerate the results and charts in docs/performance.md and the
 .PHONY: bench-sweep
 bench-sweep: ## Compare every command family with Redis at several sizes, and list the
 ## worst ratios first (four minutes).
-## Examples: ARGS="--only ZADD", ARGS=--update-docs
+## ARGS=--promise instead checks that VegaDB finishes the requests that Redis
+## finishes in a second (many hours).
+## Examples: ARGS="--only ZADD", ARGS=--update-docs, ARGS="--promise --budget 50ms"
 	$(MAKE) bench-peers ROWS=sweep

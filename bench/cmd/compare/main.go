@@ -4,6 +4,7 @@
 //	make bench-peers                                   run all rows, with five rounds each
 //	make bench-peers ROWS=resp-p16,memory              run selected rows (ARGS=--list lists them)
 //	make bench-sweep ARGS="--only ZADD"                run matching cases of the sweep (sweep.txt)
+//	make bench-sweep ARGS=--promise                    check that VegaDB finishes what Redis does
 //	make bench-peers ARGS=--update-docs                also write the results to the docs
 //	make bench-peers ROWS=guide ARGS="--against FILE"  compare with another vega-server binary
 //	make bench-regression                              compare the working tree with the last release
@@ -60,6 +61,7 @@ type bench struct {
 	// These fields are set by the command-line flags; see main.
 	rounds          int
 	roundTime       time.Duration
+	budget          time.Duration
 	quick           bool
 	server, against string
 	dir, libraries  string
@@ -81,6 +83,9 @@ func main() {
 	redraw := flag.Bool("redraw", false, "regenerate the pages from the saved results and exit")
 	regression := flag.Bool("regression", false, "compare CPU time with the build given by --against, "+
 		"on a few core workloads, and fail if it has risen")
+	promise := flag.Bool("promise", false, "grow the sweep's requests until Redis needs --budget, and fail "+
+		"unless VegaDB finishes them too")
+	flag.DurationVar(&b.budget, "budget", time.Second, "with --promise, Redis's CPU time for one request")
 	flag.IntVar(&b.rounds, "rounds", 5, "number of rounds per test; each server runs once per round")
 	flag.DurationVar(&b.roundTime, "each", 3*time.Second, "how long each server runs in each round")
 	flag.BoolVar(&b.quick, "quick", false, "use a tenth of the data and time (for trial runs only)")
@@ -97,7 +102,7 @@ func main() {
 	flag.TextVar(&b.only, "only", regexp.MustCompile(""),
 		"run only the tests whose description matches this regular expression")
 	flag.Parse()
-	if *list {
+	if *list && !*promise {
 		for _, r := range allRows() {
 			for _, t := range r.tests {
 				fmt.Printf("%-20s %s\n", r.name, t.desc)
@@ -118,9 +123,14 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	var err error
-	if *regression {
+	switch {
+	case *promise && *list:
+		b.listPromise()
+	case *promise:
+		err = b.runPromise(ctx)
+	case *regression:
 		err = b.runRegression(ctx)
-	} else {
+	default:
 		err = b.run(ctx, *names)
 	}
 	if err != nil {
@@ -220,17 +230,8 @@ func (b *bench) prepare(ctx context.Context) (err error) {
 	if b.quick {
 		b.roundTime /= 10
 	}
-	for _, path := range []*string{&b.dir, &b.libraries, &b.server} {
-		if *path, err = filepath.Abs(*path); err != nil {
-			return err
-		}
-	}
-	var disk unix.Statfs_t
-	if err := errors.Join(os.MkdirAll(b.dir, 0o755), unix.Statfs(b.dir, &disk)); err != nil {
+	if err := b.prepareDir(); err != nil {
 		return err
-	}
-	if disk.Type == unix.TMPFS_MAGIC {
-		return fmt.Errorf("%s is on tmpfs, where fsync has no effect; choose a --dir on a real disk", b.dir)
 	}
 	releases := []release{valkeyRelease} // always needed, for valkey-benchmark
 	switch {
@@ -246,6 +247,23 @@ func (b *bench) prepare(ctx context.Context) (err error) {
 		err = errors.Join(err, r.install(ctx, b.dir))
 	}
 	return err
+}
+
+// prepareDir makes the paths in the options absolute, and creates the directory for the servers.
+func (b *bench) prepareDir() (err error) {
+	for _, path := range []*string{&b.dir, &b.libraries, &b.server} {
+		if *path, err = filepath.Abs(*path); err != nil {
+			return err
+		}
+	}
+	var disk unix.Statfs_t
+	if err := errors.Join(os.MkdirAll(b.dir, 0o755), unix.Statfs(b.dir, &disk)); err != nil {
+		return err
+	}
+	if disk.Type == unix.TMPFS_MAGIC {
+		return fmt.Errorf("%s is on tmpfs, where fsync has no effect; choose a --dir on a real disk", b.dir)
+	}
+	return nil
 }
 
 // scaled returns n, or a tenth of n if --quick was given.
