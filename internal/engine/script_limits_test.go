@@ -3,6 +3,7 @@
 package engine_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -199,4 +200,11 @@ func TestScript_ExtraMemoryIsOnlyForWritersReadingStoredValues(t *testing.T) {
 	c := h.Connect()
 	c.Want(100, "EVAL", read100MiB, 0)
 	c.Want("-ERR not enough memory...", "EVAL", "return #('x'):rep(1e8)", 0)
+}
+
+// The entries of ARGV need far more memory than the short arguments that they hold.
+func TestScript_ManyShortArgumentsFitIntoItsMemoryLimit(t *testing.T) {
+	const count = 600_000
+	command := append([]any{"EVAL", "return #ARGV", 0}, slices.Repeat([]any{""}, count)...)
+	harness.New(t, harness.Options{}).Connect().Want(count, command...)
 }

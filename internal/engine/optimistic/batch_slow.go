@@ -151,7 +151,8 @@ func (b *jobBatch) runLua(w *resp.Writer, s *script.Script, in script.Input, cal
 	run.Account = &b.budget.account
 	e.Running.begin(run)
 	b.ws.scriptBegan = e.Set.Clock.Time()
-	b.ws.scriptUsage = scriptUsage{heldAtStart: b.ws.memory.held(), received: b.ws.job.request.Size()}
+	received := b.ws.job.request.Size() + framingBytes*len(call.Args)
+	b.ws.scriptUsage = scriptUsage{heldAtStart: b.ws.memory.held(), received: received}
 	b.ws.control = control
 	defer func() { b.ws.control = nil }()
 	for _, arg := range in.Args {

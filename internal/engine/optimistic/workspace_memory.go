@@ -24,6 +24,9 @@ const (
 	valueCopies = 5
 	// luaExpansion is the factor by which short strings are larger in a Lua table than in a reply.
 	luaExpansion = 16
+	// framingBytes is added to the size of each of a script's arguments. Multiplied by luaExpansion,
+	// it covers the argument's entry in KEYS or ARGV, even if the argument is empty.
+	framingBytes = 11
 	// maxReaderBytes limits the memory for the copies and replies of a user with read-only access.
 	// Other jobs may use all of the memory in their budget.
 	maxReaderBytes = 256 << 20
