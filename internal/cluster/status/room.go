@@ -33,10 +33,20 @@ func (h *Health) checkRoom(v *View) {
 // DescribeShortage returns a text such as "there is no room for a replica of partitions 3–5 (db1 needs
 // another 12 MiB of memory)". name returns the name of the node with the given ID.
 func DescribeShortage(s *wire.Shortage, name func(id string) string) string {
+	text := "there is no room for a replica of " + partitionList(s.Partitions)
+	if len(s.Missing) == 0 {
+		return text
+	}
+	return fmt.Sprintf("%s (%s)", text, DescribeMissingRoom(s.Missing, name))
+}
+
+// DescribeMissingRoom returns a text such as "db1 needs another 12 MiB of memory". name is as for
+// DescribeShortage.
+func DescribeMissingRoom(missing []wire.MissingRoom, name func(id string) string) string {
 	const maxNodes = 5
 	mebibytes := func(bytes int64) string { return Thousands((bytes+1<<20-1)>>20) + " MiB" }
 	var needs []string
-	for _, m := range s.Missing {
+	for _, m := range missing {
 		var amounts []string
 		if m.MemoryBytes > 0 {
 			amounts = append(amounts, mebibytes(m.MemoryBytes)+" of memory")
@@ -50,9 +60,5 @@ func DescribeShortage(s *wire.Shortage, name func(id string) string) string {
 	if more := len(needs) - maxNodes; more > 0 {
 		needs = append(needs[:maxNodes], "and so on for "+CountOf(more, "more node"))
 	}
-	text := "there is no room for a replica of " + partitionList(s.Partitions)
-	if len(needs) == 0 {
-		return text
-	}
-	return fmt.Sprintf("%s (%s)", text, strings.Join(needs, ", "))
+	return strings.Join(needs, ", ")
 }

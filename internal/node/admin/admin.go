@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/node/catalog"
 	"github.com/prakashpandey/vegadb/internal/node/members"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
@@ -50,6 +51,9 @@ type Executor struct {
 	// DrainShortage returns the replicas that would fit nowhere if a node were drained, or nil. It is
 	// normally room.Meter.DrainShortage.
 	DrainShortage func(context.Context, ring.NodeID) *wire.Shortage
+	// SplitShortage returns the nodes that lack the disk space to split a partition. It is normally
+	// traffic.SplitMeter.DiskShortage.
+	SplitShortage func(ctx context.Context, view *meta.State, partition int) []wire.MissingRoom
 	// AwaitPeers waits until the other nodes have caught up with this node's meta state. It is normally
 	// peers.Network.AwaitPeers.
 	AwaitPeers func(context.Context)
@@ -288,7 +292,8 @@ var errOnlyPartition = wire.NewError(wire.InvalidArgument,
 		"without a common {tag}. To split it anyway, use --force")
 
 // split proposes splitting a partition at the middle of its slot range. Splitting a cluster's only
-// partition requires force (see errOnlyPartition).
+// partition requires force (see errOnlyPartition). Force does not override a lack of disk space,
+// because a split cannot be canceled, and its snapshots would fill the disk on every attempt.
 func (a *Executor) split(ctx context.Context, partition int, force bool) ([]byte, error) {
 	view := a.Meta.View()
 	slots := view.Slots()
@@ -298,6 +303,10 @@ func (a *Executor) split(ctx context.Context, partition int, force bool) ([]byte
 	}
 	if slots.Len() == 1 && !force {
 		return nil, errOnlyPartition
+	}
+	if missing := a.SplitShortage(ctx, view, partition); len(missing) > 0 {
+		return nil, wire.Errorf(wire.InvalidArgument, "there is no room for the snapshots that the split "+
+			"would write (%s). Free disk space, or delete keys", status.DescribeMissingRoom(missing, a.nameOf))
 	}
 	return a.commit(ctx, &meta.Split{Partition: partition, At: slots.Middle(partition)}, "")
 }

@@ -41,6 +41,9 @@ func TestExecute_RequestsBecomeMetaGroupCommands(t *testing.T) {
 			Meta: r, Archive: fakeArchive{errors.New("another cluster uses it")},
 			Halted: func(uint32) bool { return false },
 			Status: func(context.Context) *wire.ClusterStatus { return nil },
+			SplitShortage: func(context.Context, *meta.State, int) []wire.MissingRoom {
+				return []wire.MissingRoom{{Node: ring.NodeID{1}.String(), DiskBytes: 3 << 20}}
+			},
 		}
 		for _, c := range []struct{ request, want string }{
 			{`{"op":"pause"}`, `"changed":true`},
@@ -50,6 +53,7 @@ func TestExecute_RequestsBecomeMetaGroupCommands(t *testing.T) {
 			{`{"op":"settings","key":"archive","value":"s3://bucket/x"}`, "another cluster uses it"},
 			{`{"op":"split","partition":0}`, "--force"},
 			{`{"op":"split","partition":1}`, "partitions 0 to 0"},
+			{`{"op":"split","partition":0,"force":true}`, "needs another 3 MiB of disk space"},
 			{`{"op":"token"}`, "no cluster secret"},
 		} {
 			reply, err := a.Execute(t.Context(), []byte(c.request))

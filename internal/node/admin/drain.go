@@ -45,8 +45,11 @@ func (a *Executor) shortageWithout(ctx context.Context, node ring.NodeID) string
 	if shortage == nil {
 		return ""
 	}
-	return status.DescribeShortage(shortage, func(id string) string {
-		parsed, _ := ring.ParseNodeID(id) // cannot fail for the ID of a member
-		return a.Meta.NameOf(parsed)
-	})
+	return status.DescribeShortage(shortage, a.nameOf)
+}
+
+// nameOf returns the name of the member with the given ID.
+func (a *Executor) nameOf(id string) string {
+	parsed, _ := ring.ParseNodeID(id) // cannot fail for the ID of a member
+	return a.Meta.NameOf(parsed)
 }

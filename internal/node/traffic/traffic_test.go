@@ -66,6 +66,22 @@ func TestMergeUsage_ReportsADiskThatIsTooSmallForASplit(t *testing.T) {
 	}
 }
 
+// A requested split is checked against the nodes that respond, even if another replica does not.
+func TestDiskShortage_NamesTheNodesThatLackSpace(t *testing.T) {
+	u := partitionUsage{Last: ring.Slots - 1, Leads: true}
+	u.Bytes = 1000
+	for free, want := range map[int64][]wire.MissingRoom{
+		0:    nil, // unknown
+		400:  {{Node: first.String(), DiskBytes: 600}},
+		1000: nil,
+	} {
+		reports := map[ring.NodeID]*UsageReport{first: {Partitions: []partitionUsage{u}, DiskBytes: free}}
+		if got := diskShortage(twoNodes(), reports, 0); !slices.Equal(got, want) {
+			t.Errorf("with %d free bytes, diskShortage() = %v, want %v", free, got, want)
+		}
+	}
+}
+
 // slotSizes describes where a partition's bytes are as a sorted list of slot numbers (Usage.Slots),
 // in which each of the quantiles elements stands for an equal share of the bytes. The table has
 // keys in all slots, but only the lower half is measured, as if a split had moved the upper half

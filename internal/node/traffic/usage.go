@@ -1,12 +1,14 @@
 package traffic
 
 import (
+	"context"
 	"math"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/room"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -34,14 +36,11 @@ type partitionUsage struct {
 	meta.Usage
 }
 
-// mergeUsage returns the usage of each partition, keyed by partition number. It omits a partition
-// unless the leader and all other replicas have reported. Requests are summed over all nodes,
-// because leadership changes and followers can serve reads. The size comes from the leader, and the
-// free memory is the minimum over the replicas, since each of them has to perform the split.
-func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]*meta.Usage {
+// sumUsage adds up the reports for each partition, and tells whose leaders have reported.
+func sumUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) (sums []meta.Usage, leaderReported []bool) {
 	slots := view.Slots()
-	sums := make([]meta.Usage, slots.Len())
-	leaderReported := make([]bool, slots.Len())
+	sums = make([]meta.Usage, slots.Len())
+	leaderReported = make([]bool, slots.Len())
 	for _, member := range view.Members {
 		r := reports[member.ID]
 		if r == nil {
@@ -64,13 +63,28 @@ func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]
 			}
 		}
 	}
-	// Replicas that are on their way to a node have the first claim on its room.
+	return sums, leaderReported
+}
+
+// incomingBytes returns the size of the replicas that are on their way to each node. They have the
+// first claim on its room.
+func incomingBytes(view *meta.State, sums []meta.Usage) map[ring.NodeID]int64 {
 	incoming := map[ring.NodeID]int64{}
 	for _, m := range meta.Moves(view) {
 		if room.Applies(view) && m.Partition < len(sums) {
 			incoming[m.To] += sums[m.Partition].Bytes
 		}
 	}
+	return incoming
+}
+
+// mergeUsage returns the usage of each partition, keyed by partition number. It omits a partition
+// unless the leader and all other replicas have reported. Requests are summed over all nodes,
+// because leadership changes and followers can serve reads. The size comes from the leader, and the
+// free memory is the minimum over the replicas, since each of them has to perform the split.
+func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]*meta.Usage {
+	sums, leaderReported := sumUsage(view, reports)
+	incoming := incomingBytes(view, sums)
 	usage := map[int]*meta.Usage{}
 	for p := range sums {
 		// view is the cluster's metadata, and Actual lists the partition's current replicas.
@@ -85,14 +99,43 @@ func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]
 			report := reports[r.Node]
 			sums[p].FreeBytes = min(sums[p].FreeBytes, report.FreeBytes-incoming[r.Node])
 			sums[p].SpareBytes = min(sums[p].SpareBytes, report.SpareBytes-incoming[r.Node])
-			// Both halves write a snapshot before the old ones are deleted.
-			if report.DiskBytes > 0 && report.DiskBytes-incoming[r.Node] < sums[p].Bytes {
+			if report.missingDisk(sums[p].Bytes, incoming[r.Node]) > 0 {
 				sums[p].DiskShort = true
 			}
 		}
 		usage[p] = &sums[p]
 	}
 	return usage
+}
+
+// missingDisk returns the disk space that the node lacks to split a partition of the given size, or
+// 0 if its space suffices or is unknown. Both halves write a snapshot before the old ones are deleted.
+func (r *UsageReport) missingDisk(partitionBytes, incomingBytes int64) int64 {
+	if r == nil || r.DiskBytes == 0 {
+		return 0
+	}
+	return max(0, partitionBytes+incomingBytes-r.DiskBytes)
+}
+
+// DiskShortage returns the nodes that lack the disk space to split one of view's partitions,
+// according to fresh reports. It leaves out the nodes that do not respond.
+func (m *SplitMeter) DiskShortage(ctx context.Context, view *meta.State, partition int) []wire.MissingRoom {
+	if !room.Applies(view) {
+		return nil
+	}
+	return diskShortage(view, peers.QueryAll(ctx, m.Network, peers.CallUsage, m.Report()), partition)
+}
+
+func diskShortage(view *meta.State, reports map[ring.NodeID]*UsageReport, partition int) []wire.MissingRoom {
+	sums, _ := sumUsage(view, reports)
+	incoming := incomingBytes(view, sums)
+	var shortage []wire.MissingRoom
+	for _, r := range view.Placements[partition].Actual {
+		if missing := reports[r.Node].missingDisk(sums[partition].Bytes, incoming[r.Node]); missing > 0 {
+			shortage = append(shortage, wire.MissingRoom{Node: r.Node.String(), DiskBytes: missing})
+		}
+	}
+	return shortage
 }
 
 // SplitStatus explains, for the cluster status, which partitions are about to be split, which are not
