@@ -94,6 +94,16 @@ func (m *Meter) collect(ctx context.Context) meta.Rooms {
 	return peers.QueryAll(ctx, m.Network, peers.CallRoom, m.Report())
 }
 
+// ReplicaBytes returns the size of a partition's largest replica on the nodes that respond.
+func (m *Meter) ReplicaBytes(ctx context.Context, partition int) (bytes int64) {
+	for _, r := range m.collect(ctx) {
+		if r != nil {
+			bytes = max(bytes, r.Replicas[partition].Bytes)
+		}
+	}
+	return bytes
+}
+
 // Wake requests a new collection. It does not block.
 func (m *Meter) Wake() { timeutil.Signal(m.wake) }
 

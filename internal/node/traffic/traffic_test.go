@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -66,18 +67,24 @@ func TestMergeUsage_ReportsADiskThatIsTooSmallForASplit(t *testing.T) {
 	}
 }
 
-// A requested split is checked against the nodes that respond, even if another replica does not.
+// A requested split is checked against the nodes that respond, even if the leader is not among them.
 func TestDiskShortage_NamesTheNodesThatLackSpace(t *testing.T) {
-	u := partitionUsage{Last: ring.Slots - 1, Leads: true}
-	u.Bytes = 1000
-	for free, want := range map[int64][]wire.MissingRoom{
-		0:    nil, // unknown
-		400:  {{Node: first.String(), DiskBytes: 600}},
-		1000: nil,
+	m := &SplitMeter{ReplicaBytes: func(context.Context, int) int64 { return 900 }}
+	for _, c := range []struct {
+		leads bool
+		free  int64
+		want  []wire.MissingRoom
+	}{
+		{true, 0, nil}, // zero means unknown
+		{true, 1000, nil},
+		{true, 400, []wire.MissingRoom{{Node: first.String(), DiskBytes: 600}}},
+		{false, 400, []wire.MissingRoom{{Node: first.String(), DiskBytes: 500}}},
 	} {
-		reports := map[ring.NodeID]*UsageReport{first: {Partitions: []partitionUsage{u}, DiskBytes: free}}
-		if got := diskShortage(twoNodes(), reports, 0); !slices.Equal(got, want) {
-			t.Errorf("with %d free bytes, diskShortage() = %v, want %v", free, got, want)
+		u := partitionUsage{Last: ring.Slots - 1, Leads: c.leads}
+		u.Bytes = 1000
+		reports := map[ring.NodeID]*UsageReport{first: {Partitions: []partitionUsage{u}, DiskBytes: c.free}}
+		if got := m.diskShortage(t.Context(), twoNodes(), reports, 0); !slices.Equal(got, c.want) {
+			t.Errorf("leads = %v and %d free bytes: diskShortage() = %v, want %v", c.leads, c.free, got, c.want)
 		}
 	}
 }

@@ -123,11 +123,17 @@ func (m *SplitMeter) DiskShortage(ctx context.Context, view *meta.State, partiti
 	if !room.Applies(view) {
 		return nil
 	}
-	return diskShortage(view, peers.QueryAll(ctx, m.Network, peers.CallUsage, m.Report()), partition)
+	return m.diskShortage(ctx, view, peers.QueryAll(ctx, m.Network, peers.CallUsage, m.Report()), partition)
 }
 
-func diskShortage(view *meta.State, reports map[ring.NodeID]*UsageReport, partition int) []wire.MissingRoom {
-	sums, _ := sumUsage(view, reports)
+func (m *SplitMeter) diskShortage(
+	ctx context.Context, view *meta.State, reports map[ring.NodeID]*UsageReport, partition int,
+) []wire.MissingRoom {
+	sums, leaderReported := sumUsage(view, reports)
+	// A split that is requested during an election takes place as soon as there is a leader.
+	if !leaderReported[partition] {
+		sums[partition].Bytes = m.ReplicaBytes(ctx, partition)
+	}
 	incoming := incomingBytes(view, sums)
 	var shortage []wire.MissingRoom
 	for _, r := range view.Placements[partition].Actual {
