@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
@@ -199,11 +200,16 @@ func (w *World) setLinksOf(m *machine, p simnet.Path) {
 }
 
 // checkNoElection returns an error if the term of partition 0 has changed since the cluster last
-// converged.
+// converged, unless a drifting clock explains that.
 func (w *World) checkNoElection(cause string) error {
 	st, err := w.operator.status()
-	if err == nil && st.Partitions[0].Term != w.placed.Partitions[0].Term {
-		err = errors.New(cause + " caused an election")
+	if err != nil || st.Partitions[0].Term == w.placed.Partitions[0].Term {
+		return err
 	}
-	return err
+	for _, n := range st.Nodes {
+		if n.Fitness != nil && n.Fitness.Cause == fitness.Clock.String() {
+			return nil
+		}
+	}
+	return errors.New(cause + " caused an election")
 }

@@ -173,8 +173,19 @@ func (t *trial) users() {
 }
 
 func (t *trial) backups() {
-	if t.server == t.servers[0] { // the Go client contacts all the nodes that it needs
-		_, t.err = backup.Take(t.ctx, t.server.db, backup.Local(vfs.NewMem(), t.name), backup.Options{})
+	const manySplits = 10
+	if t.server != t.servers[0] { // the Go client contacts all the nodes that it needs
+		return
+	}
+	before, statusErr := t.operator.status()
+	_, t.err = backup.Take(t.ctx, t.server.db, backup.Local(vfs.NewMem(), t.name), backup.Options{})
+	// Each split makes a backup start over, and a threshold of a few bytes causes one after another.
+	if t.err != nil && statusErr == nil {
+		after, err := t.operator.status()
+		if err == nil && len(after.Partitions) >= len(before.Partitions)+manySplits {
+			t.countEvent("liveness: backup failed during a series of splits")
+			t.err = nil
+		}
 	}
 	// Each leader needs disk space for a backup, and remains the leader as long as its log has space.
 	if t.err != nil && slices.ContainsFunc(t.present(), func(m *machine) bool { return m.disk.full }) {

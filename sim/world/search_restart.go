@@ -5,6 +5,8 @@ package world
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -69,8 +71,19 @@ func (d drill) drainForOneBuild() error {
 	return d.operator.request(wire.AdminRequest{Op: wire.AdminUndrain, Node: d.leader.id})
 }
 
+// newPartitionHasMoved reports whether the split has created a partition, and all of its replicas have
+// left the nodes that had indexed its keys. Moves do not wait for indexes, so searches have to.
+func (d drill) newPartitionHasMoved() bool {
+	st, err := d.operator.status()
+	if err != nil || len(st.Partitions) == len(d.placed.Partitions) {
+		return false
+	}
+	hasIndexed := func(id string) bool { return slices.Contains(d.placed.Partitions[0].Voters, id) }
+	return !slices.ContainsFunc(st.Partitions[len(st.Partitions)-1].Voters, hasIndexed)
+}
+
 // checkSearches sends searches to m until ctx is done. A search may fail only if m itself is shut
-// down.
+// down, or if no replica of a partition can have been indexed yet.
 func (d drill) checkSearches(ctx context.Context, m *machine) {
 	u := d.clientOf(m, fmt.Sprint("searcher of node ", m.number))
 	for sleepAbout(ctx, u.rng, 300) {
@@ -82,6 +95,9 @@ func (d drill) checkSearches(ctx context.Context, m *machine) {
 		r := u.redis.do(request, "FT.SEARCH", "drilled", "*", "NOCONTENT")
 		cancel()
 		u.redis.close()
+		if strings.HasPrefix(r.Got+r.Error, "!INDEXING") && d.newPartitionHasMoved() {
+			continue
+		}
 		// r.Got is the reply as text: the number of matches, followed by the two keys.
 		// process.ready becomes false when a shutdown begins.
 		if process.ready && r.Got != "[2 drilled:1 drilled:2]" {
