@@ -144,17 +144,23 @@ func TestPutBack_RestoresTheExtremesOfEveryType(t *testing.T) {
 		following := startFollower(t, &standby.Follower{Source: to, Target: early})
 		following.await()
 		result, err := putback.Put(t.Context(), to, backUp(t, from), putback.Options{Now: time.Now})
+		if err != nil {
+			t.Fatalf("Put: %.300v", err)
+		}
 		defer result.Close()
-		if counts := result.Total(); err != nil || counts.Missing != len(oversizedValueScripts) || counts.Gone != 0 {
-			t.Fatalf("Put = %+v, %.300v; want all keys counted as missing, and none as gone", counts, err)
+		if counts := result.Total(); counts.Missing != len(oversizedValueScripts) || counts.Gone != 0 {
+			t.Fatalf("Put = %+v; want all keys counted as missing, and none as gone", counts)
 		}
 		if err := diffClusters(t.Context(), from, to); err != nil {
 			t.Errorf("the clusters differ after Put: %.600v", err)
 		}
 		again, err := putback.Put(t.Context(), to, backUp(t, from), putback.Options{Now: time.Now})
+		if err != nil {
+			t.Fatalf("a second Put: %.300v", err)
+		}
 		defer again.Close()
-		if counts := again.Total(); err != nil || counts.Unchanged != len(oversizedValueScripts) {
-			t.Errorf("a second Put = %+v, %.300v; want all keys unchanged", counts, err)
+		if counts := again.Total(); counts.Unchanged != len(oversizedValueScripts) {
+			t.Errorf("a second Put = %+v; want all keys unchanged", counts)
 		}
 		following.awaitEqual()
 		startFollower(t, &standby.Follower{Source: from, Target: late}).awaitEqual()

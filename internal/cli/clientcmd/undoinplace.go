@@ -42,7 +42,6 @@ func (a *app) undoInPlace(
 		return progressText("entries", p.Loaded.Load(), 0, false, elapsed)
 	})
 	result, err := putback.Put(ctx, db, b, o)
-	defer result.Close()
 	stopProgress()
 	// Record the revert even after an error, because a failed write may still have taken effect.
 	failedWriting := errors.As(err, new(*putback.WriteError))
@@ -59,6 +58,7 @@ func (a *app) undoInPlace(
 	case err != nil:
 		return explainMemory(err)
 	}
+	defer result.Close()
 	report := newUndoReport(job, result)
 	// A restored key that has disappeared was either evicted, or consumed by the application.
 	if !job.dryRun && result.Stop == putback.NotStopped {

@@ -2,6 +2,9 @@
 // the data as a backup, and this package writes the keys of that backup into a running cluster.
 //
 //	result, err := putback.Put(ctx, client, b, putback.Options{StopOnConflict: true, Now: time.Now})
+//	if err != nil {
+//		return err
+//	}
 //	defer result.Close()
 //
 // It is separate from package undo because a server that imports an archive needs only the

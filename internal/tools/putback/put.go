@@ -69,15 +69,15 @@ func Memory(backup undo.Size) int64 {
 
 // Put writes the selected keys of a backup into a running cluster. It uses ordinary client
 // requests, so the restore is not atomic. If the error is a *WriteError, some keys may have been
-// changed. It is safe to call Put again after any error. The result is never nil, but after an error
-// it is only good for closing.
+// changed. It is safe to call Put again after any error. The caller must close the result.
 func Put(ctx context.Context, db *client.Client, b *backup.Backup, o Options) (*Result, error) {
 	o.Progress = cmp.Or(o.Progress, new(loader.Progress))
 	p := &putter{Options: o, db: db, backup: b, names: newNameTable()}
 	r := &Result{Databases: map[int]*Counts{}, names: p.names}
 	p.result = r
 	if err := p.check(ctx); err != nil {
-		return r, err
+		r.Close()
+		return nil, err
 	}
 	r.count(o.Mode)
 	total := r.Total()
@@ -90,7 +90,8 @@ func Put(ctx context.Context, db *client.Client, b *backup.Backup, o Options) (*
 	}
 	p.isWriting = true
 	if err := p.write(ctx); err != nil {
-		return r, &WriteError{err}
+		r.Close()
+		return nil, &WriteError{err}
 	}
 	r.count(o.Mode)
 	return r, nil
