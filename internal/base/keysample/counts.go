@@ -24,6 +24,7 @@ type Key struct {
 	// inherited is the count taken over from the key that this one replaced. It protects the key
 	// from eviction, but is not reported as usage.
 	inherited float64
+	samples   int // the number of calls to Add since the key entered the table
 }
 
 func (k *Key) score() float64 { return k.Reads + k.Writes + k.inherited }
@@ -49,6 +50,7 @@ func (c Counts) Add(key []byte, write bool, amount float64) {
 		}
 		c[string(key)] = k
 	}
+	k.samples++
 	if write {
 		k.Writes += amount
 	} else {

@@ -3,6 +3,7 @@ package keysample
 import (
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,9 @@ const (
 	// therefore grows only with the logarithm of the load: ten million commands take about 17,000
 	// samples.
 	samplesPerRatio = 2048
+	// minSamples is the number of samples that a key needs to be reported while each sample stands for
+	// more than minRatio commands. Among many rare keys, some are always sampled once or twice.
+	minSamples = 4
 	// windowLength is the length of one counting window. Results cover the previous window and the
 	// current one.
 	windowLength = 10 * time.Second
@@ -150,7 +154,11 @@ func (s *Sampler) Top(now int64) []Key {
 			}
 			merged[name].Reads += k.Reads / seconds
 			merged[name].Writes += k.Writes / seconds
+			merged[name].samples += k.samples
 		}
 	}
-	return merged.Sorted()
+	return slices.DeleteFunc(merged.Sorted(), func(k Key) bool {
+		commands := math.Round((k.Reads + k.Writes) * seconds)
+		return k.samples < minSamples && commands > float64(k.samples*minRatio)
+	})
 }

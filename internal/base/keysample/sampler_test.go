@@ -55,6 +55,20 @@ func TestSampler_TakesFewSamplesOfAHeavyLoad(t *testing.T) {
 	}
 }
 
+func TestSampler_DoesNotCallARareKeyHot(t *testing.T) {
+	var s Sampler
+	s.Top(now)
+	for i := range 10_000 {
+		s.Add(Access{Key: fmt.Appendf(nil, "rare:%d", i), Weight: 512}, now)
+		if i%10 == 0 {
+			s.Add(Access{Key: []byte("hot"), Weight: 512}, now)
+		}
+	}
+	if found := s.Top(now); len(found) != 1 || string(found[0].Key) != "hot" {
+		t.Errorf(`Top returned %d keys, want only "hot"`, len(found))
+	}
+}
+
 // Neither the length of a connection nor a command's position in it may affect its chance.
 func TestSampler_ChoosesEveryPositionEquallyOften(t *testing.T) {
 	const connections = 100_000
