@@ -97,7 +97,9 @@ func (d drill) catchUp() error {
 	}
 	installed := follower.running.node.Facts().Cluster.Snapshots.Installed
 	// What the drill did to the old leader does not affect a follower that catches up from a new one.
-	bypassed := c.snapshot && installed == 0 && c.missed == 0 && d.checkNoElection(c.name) != nil
+	st, err := d.operator.status()
+	leaderChanged := err != nil || st.Partitions[0].Term != d.placed.Partitions[0].Term
+	bypassed := c.snapshot && installed == 0 && c.missed == 0 && leaderChanged
 	if !c.anyWay && !bypassed && (installed > 0) != c.snapshot {
 		return fmt.Errorf("%s: node %d installed an unexpected number of snapshots (%d)",
 			c.name, follower.number, installed)
