@@ -71,14 +71,17 @@ func (d drill) drainForOneBuild() error {
 	return d.operator.request(wire.AdminRequest{Op: wire.AdminUndrain, Node: d.leader.id})
 }
 
-// newPartitionHasMoved reports whether the split has created a partition, and all of its replicas have
-// left the nodes that had indexed its keys. Moves do not wait for indexes, so searches have to.
+// newPartitionHasMoved reports whether the split has created a partition that has no replica left beside
+// an original replica of its parent, from which it inherits its index. Moves do not wait for indexes,
+// so searches have to.
 func (d drill) newPartitionHasMoved() bool {
 	st, err := d.operator.status()
 	if err != nil || len(st.Partitions) == len(d.placed.Partitions) {
 		return false
 	}
-	hasIndexed := func(id string) bool { return slices.Contains(d.placed.Partitions[0].Voters, id) }
+	hasIndexed := func(id string) bool {
+		return slices.Contains(d.placed.Partitions[0].Voters, id) && slices.Contains(st.Partitions[0].Voters, id)
+	}
 	return !slices.ContainsFunc(st.Partitions[len(st.Partitions)-1].Voters, hasIndexed)
 }
 
