@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"runtime/metrics"
+	"sync"
 )
 
 // Sample is a measurement of the process's memory at one point in time. Sizes are in bytes.
@@ -24,8 +25,9 @@ func (s Sample) Resident() int64 { return s.Anonymous + s.Code }
 // Measure takes a sample of the current process without stopping other goroutines.
 func Measure() Sample {
 	var mapped, resident, fileBacked int64
-	statm, _ := os.ReadFile("/proc/self/statm") // on error, the counts remain zero
-	fmt.Sscan(string(statm), &mapped, &resident, &fileBacked)
+	var text [128]byte
+	n, _ := statm().ReadAt(text[:], 0) // on error, the counts remain zero
+	fmt.Sscan(string(text[:n]), &mapped, &resident, &fileBacked)
 	pageSize := int64(os.Getpagesize())
 
 	const total, released, objects, unused, free, live, cycles = 0, 1, 2, 3, 4, 5, 6
@@ -50,3 +52,10 @@ func Measure() Sample {
 		Cycles:    samples[cycles].Value.Uint64(),
 	}
 }
+
+// statm returns the file that holds the process's memory usage, or nil if there is none. It stays open,
+// because opening it for each sample would add several system calls to an idle server's work.
+var statm = sync.OnceValue(func() *os.File {
+	f, _ := os.Open("/proc/self/statm")
+	return f
+})
