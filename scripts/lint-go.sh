@@ -28,6 +28,9 @@ configurations=(
 	"bugs integration GOOS=js GOARCH=wasm UNOPTIMIZED=1"
 )
 export GOOS=linux GOARCH=amd64 CGO_ENABLED=0
+# Staticcheck caches its findings with absolute paths, and -trimpath keeps the directory out of the
+# cache's keys. Findings from another checkout would match no file here, and could not be merged.
+export STATICCHECK_CACHE=$root/dist/staticcheck-cache
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
