@@ -166,3 +166,16 @@ func TestMonitor_VerifiesALargeLiveHeapOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestRoutineInterval_LeavesNoTimeToAllocateTheAvailableMemory(t *testing.T) {
+	for available, want := range map[int64]time.Duration{
+		-1:                 idleInterval,
+		2*safeMargin - 1:   idleInterval,
+		3 * safeMargin:     3 * idleInterval,
+		1_000 * safeMargin: time.Second,
+	} {
+		if got := routineInterval(available); got != want {
+			t.Errorf("with %d bytes available, the interval is %v, want %v", available, got, want)
+		}
+	}
+}

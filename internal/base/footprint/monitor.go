@@ -102,7 +102,15 @@ func (m *monitor) nextSample(growth int64) <-chan time.Time {
 	if short || (grows && m.Available() < safeMargin) {
 		return time.After(busyInterval)
 	}
-	return schedule.Next(idleInterval)
+	return schedule.Next(routineInterval(m.Available()))
+}
+
+// routineInterval returns the time between routine samples, during which the process cannot
+// allocate the available bytes. A cluster's node never rests, so the samples are a large part of its
+// idle CPU time.
+func routineInterval(available int64) time.Duration {
+	margins := min(max(available/safeMargin, 1), int64(timeutil.RestPeriod/idleInterval))
+	return time.Duration(margins) * idleInterval
 }
 
 // update recomputes the footprint from a sample and the size of the tables when the sample was
