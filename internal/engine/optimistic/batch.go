@@ -176,7 +176,11 @@ func newJobBatch(e *Runner) *jobBatch {
 
 	input := &ws.scriptInput
 	input.MemoryLimit = ws.luaLimit
-	input.Log = e.Running.log
+	input.Log = func(level int, text string) {
+		if ws.job.lines.isNew(text) {
+			e.Running.log(level, text)
+		}
+	}
 	input.Stopped = func() error { return b.checkStopSince(b.scriptRun.Since) }
 	input.Elapsed = func() time.Duration {
 		ws.recordVaryingInput()
@@ -420,6 +424,7 @@ func (b *jobBatch) runJob(j *job) error {
 	}
 	j.w.Buf = j.w.Buf[:0]
 	j.statistics = statistics{calls: j.statistics.calls[:0]}
+	j.lines.next = 0
 	ws.jobState = jobState{}
 	ws.scriptUsage.received = 0
 	ws.readOnlyUser = !ws.userMayWrite()

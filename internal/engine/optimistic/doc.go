@@ -71,7 +71,7 @@
 //
 // The files are best read in the following order. The first group is the general path:
 //
-//	job.go             the life of a job, from request to reply
+//	job*.go            the life of a job, from request to reply
 //	lane.go            scheduling: which jobs run together, and which must wait
 //	batch.go           the main loop: run the jobs, commit, and retry after a conflict
 //	batch_pool.go      reusing batches, and limiting their number and memory
