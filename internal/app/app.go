@@ -485,7 +485,7 @@ func (n *Node) Reload() error {
 	// If the reload created a new revision of the users, wait until the other nodes and the routers
 	// have received it.
 	if _, after := n.users.Document(); after != before && n.users.Known() {
-		n.server.ConfirmUsers() // logs its own result
+		n.server.Access.ConfirmUsers() // logs its own result
 	}
 	return err
 }

@@ -26,11 +26,12 @@ import (
 // newConsole creates the web console that is served on the admin port.
 func (n *Node) newConsole() *console.Console {
 	o := console.Options{
-		Commands: types.Table(), Source: n, Access: n.consoleAccess, Connect: n.connectUser, Admin: n.server.Admin,
-		Backup: n.backup, HotKeys: n.server.HotKeys, SlowRequests: n.server.SlowRequests, Logger: n.logger,
-		QueryPeers: n.queryPeers, Audited: n.server.Audited.Since, History: n.keyHistory,
-		Top: n.server.Top, DisconnectClient: n.server.DisconnectClient,
-		ScanMemory: n.scanMemory, ErrorTexts: n.server.Counters.ErrorTexts,
+		Commands: types.Table(), Source: n, Access: n.consoleAccess, Connect: n.connectUser,
+		Admin: n.server.Admin.Execute, SlowRequests: n.server.Admin.SlowRequests,
+		Backup: n.backup, HotKeys: n.server.HotKeys, Logger: n.logger,
+		QueryPeers: n.queryPeers, Audited: n.server.Access.Audited.Since, History: n.keyHistory,
+		Top: n.server.Admin.Top, DisconnectClient: n.server.Admin.DisconnectClient,
+		ScanMemory: n.scanMemory, ErrorTexts: n.server.Stats.Counters.ErrorTexts,
 	}
 	if !n.cfg.InMemory {
 		o.FreeDisk = func() (uint64, error) { return vfs.OS().Free(n.cfg.DataDir) }

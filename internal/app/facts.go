@@ -15,7 +15,7 @@ import (
 // State reports to the admin API whether the node is ready to serve data and, if it is not, why.
 func (n *Node) State() stats.State {
 	s := n.node.Progress()
-	s.Stopping = n.server.Draining()
+	s.Stopping = n.server.Connections.Draining()
 	if !n.node.Ready() {
 		return s
 	}
@@ -42,7 +42,7 @@ func (n *Node) removal() error {
 // protocol's STATS operation.
 func (n *Node) Facts() stats.Facts {
 	f := n.node.Status().Stats()
-	srv := n.server.Stats()
+	srv := n.server.Stats.Snapshot()
 	f.State = n.State()
 	f.Node.Version = version.Build()
 	f.Node.Addr = srv.Addr

@@ -19,7 +19,7 @@ import (
 func (p *ports) addServerProbes() {
 	p.monitor.Add(p.clientProbe())
 	p.monitor.Add(p.probeCertificates)
-	p.monitor.Add(p.server.ConnectionsProbe())
+	p.monitor.Add(p.server.Connections.Probe())
 }
 
 // addNodeProbes adds the probes that only a node has. The node must have loaded its data.
@@ -38,9 +38,9 @@ func (n *Node) addNodeProbes() {
 // clientProbe returns the probe that reports how the server is failing its clients.
 func (p *ports) clientProbe() health.Probe {
 	var disconnects, lockouts health.Events
-	counters := &p.server.Counters
+	counters := &p.server.Stats.Counters
 	return func(s *health.Sample) {
-		if p.server.Bus.Failing() {
+		if p.server.Messaging.Bus.Failing() {
 			s.Raise(health.PubSubFailing, health.PubSubFailingText)
 		}
 		tooSlow := counters.Closed[metrics.ClosedOutputLimit].Load()

@@ -135,7 +135,7 @@ func (p *ports) serveAdmin(o adminport.Options) {
 		return
 	}
 	o.Hosts = p.settings.AdminNames()
-	o.Limiter = p.server.LoginLimiter
+	o.Limiter = p.server.Access.LoginLimiter
 	o.RequireTLS = p.settings.AddrRequiresTLS()
 	o.RequireCertificate = o.RequireTLS && p.settings.TLSClientCA != ""
 	if !p.settings.DebugEndpoints {

@@ -121,7 +121,7 @@ func TestAuth_UsersMayDoWhatTheirRulesAllow(t *testing.T) {
 	}
 	c.Want("+OK", "FLUSHALL")
 	c.Want("me", "CLIENT GETNAME")
-	if n := r.Server().Stats().AuthFailures; n != 1 {
+	if n := r.Server().Stats.Snapshot().AuthFailures; n != 1 {
 		t.Errorf("AuthFailures = %d, want 1", n)
 	}
 }
@@ -260,7 +260,7 @@ func TestAuth_FailedLoginsAreLimited(t *testing.T) {
 	if got := c.Next(); !strings.Contains(got, "too many failed logins") {
 		t.Errorf("AUTH = %q, want \"too many failed logins\"", got)
 	}
-	if n := r.Server().Stats().AuthLockouts; n != 1 {
+	if n := r.Server().Stats.Snapshot().AuthLockouts; n != 1 {
 		t.Errorf("AuthLockouts = %d, want 1", n)
 	}
 }

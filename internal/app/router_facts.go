@@ -44,7 +44,7 @@ type routerCluster struct {
 
 // State reports whether the router is ready to execute requests and, if it is not, why.
 func (r *Router) State() stats.State {
-	s := stats.State{Stopping: r.server.Draining()}
+	s := stats.State{Stopping: r.server.Connections.Draining()}
 	if err := r.proxy.Err(); err != nil {
 		firstLine, _, _ := strings.Cut(err.Error(), "\n")
 		s.What = "waiting for the cluster: " + strings.TrimSpace(firstLine)
@@ -61,7 +61,7 @@ func (r *Router) State() stats.State {
 
 // Facts returns the router's statistics.
 func (r *Router) Facts() RouterFacts {
-	st := r.server.Stats()
+	st := r.server.Stats.Snapshot()
 	f := RouterFacts{State: r.State(), Server: st.Server, Forwards: r.proxy.Stats(), Commands: st.Commands}
 	f.Health = r.monitor.Report()
 	f.Router.Version = version.Build()

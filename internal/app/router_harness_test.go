@@ -122,14 +122,14 @@ func launch(t testing.TB, o app.RouterOptions, cluster string, change []func(*co
 		if tr.aborted {
 			return
 		}
-		if n := r.Server().Stats().InFlight; n != 0 {
+		if n := r.Server().Stats.Snapshot().InFlight; n != 0 {
 			t.Errorf("InFlight after Close = %d, want 0", n)
 		}
-		if n := r.Server().Stats().OutputBytes; n != 0 {
+		if n := r.Server().Stats.Snapshot().OutputBytes; n != 0 {
 			t.Errorf("OutputBytes after Close = %d, want 0", n)
 		}
 		for p := range metrics.Protocols {
-			if n := r.Server().Stats().Connections[p.String()]; n != 0 {
+			if n := r.Server().Stats.Snapshot().Connections[p.String()]; n != 0 {
 				t.Errorf("%d %s connections are still counted after Close, want 0", n, p)
 			}
 		}
@@ -145,7 +145,7 @@ func (r *testRouter) eventually(what string, cond func() bool) {
 
 // connections returns the number of open client connections.
 func (r *testRouter) connections() (n int64) {
-	for _, open := range r.Server().Stats().Connections {
+	for _, open := range r.Server().Stats.Snapshot().Connections {
 		n += open
 	}
 	return n

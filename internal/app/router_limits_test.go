@@ -44,10 +44,10 @@ import (
 func (r *testRouter) wantClosedFor(reason metrics.CloseReason) {
 	r.t.Helper()
 	r.eventually("a connection is closed with reason "+reason.String(), func() bool {
-		return r.Server().Stats().Closed[reason.String()] == 1
+		return r.Server().Stats.Snapshot().Closed[reason.String()] == 1
 	})
 	r.eventually("the connection's requests and replies are released", func() bool {
-		st := r.Server().Stats()
+		st := r.Server().Stats.Snapshot()
 		return st.InFlight == 0 && st.OutputBytes == 0
 	})
 }
@@ -111,7 +111,7 @@ func TestLimits_ManyConcurrentLargeReadsAreThrottledAndNotDisconnected(t *testin
 			if got := c.Next(); len(got) != 1<<20 {
 				t.Fatalf("reply %d has %d bytes, want 1 MiB", i, len(got))
 			}
-			if buffered := r.Server().Stats().OutputBytes; buffered > 16<<20 {
+			if buffered := r.Server().Stats.Snapshot().OutputBytes; buffered > 16<<20 {
 				t.Fatalf("OutputBytes = %d, want at most 16 MiB", buffered)
 			}
 		}
@@ -134,14 +134,14 @@ func TestLimits_LargeRepliesBehindASlowRequestFillTheWindow(t *testing.T) {
 	r.eventually("the first window of replies is buffered", func() bool {
 		// The window holds eight requests. The first is blocked, and each of the other seven has a
 		// 1 MiB reply.
-		return r.Server().Stats().OutputBytes >= 7<<20
+		return r.Server().Stats.Snapshot().OutputBytes >= 7<<20
 	})
 	other := r.dial()
 	// Give the router a chance to forward more requests, which it must not do.
 	for range 200 {
 		other.Want(nil, "GET small")
 	}
-	if buffered := r.Server().Stats().OutputBytes; buffered > 8<<20 {
+	if buffered := r.Server().Stats.Snapshot().OutputBytes; buffered > 8<<20 {
 		t.Errorf("OutputBytes = %d, want at most 8 MiB", buffered)
 	}
 	close(b.release)
@@ -161,9 +161,9 @@ func TestLimits_LargeUnreadRepliesAreBounded(t *testing.T) {
 	c := r.dial()
 	go c.Write(pipeline)
 	r.eventually("the router is waiting for the client to read", func() bool {
-		return r.Server().Stats().InFlight == 0 && r.Server().Stats().OutputBytes > 1<<20
+		return r.Server().Stats.Snapshot().InFlight == 0 && r.Server().Stats.Snapshot().OutputBytes > 1<<20
 	})
-	if buffered := r.Server().Stats().OutputBytes; buffered > 16<<20 {
+	if buffered := r.Server().Stats.Snapshot().OutputBytes; buffered > 16<<20 {
 		t.Errorf("OutputBytes = %d, want at most 16 MiB", buffered)
 	}
 	r.dial().Want("+PONG", "PING")
@@ -171,7 +171,7 @@ func TestLimits_LargeUnreadRepliesAreBounded(t *testing.T) {
 	// shutdown.
 	c.Close()
 	r.eventually("the connection's requests have finished", func() bool {
-		stats := r.Server().Stats()
+		stats := r.Server().Stats.Snapshot()
 		return stats.InFlight == 0 && stats.OutputBytes == 0
 	})
 }
@@ -318,7 +318,7 @@ func TestLimits_ResetConnectionFinishesItsCommands(t *testing.T) {
 	c.Close()
 	close(b.release)
 	r.eventually("no requests or connections remain", func() bool {
-		return r.Server().Stats().InFlight == 0 && r.connections() == 0
+		return r.Server().Stats.Snapshot().InFlight == 0 && r.connections() == 0
 	})
 	r.dial().Want("last", "GET k")
 }

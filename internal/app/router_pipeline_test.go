@@ -342,7 +342,7 @@ func TestPipeline_ReadsThatWaitAreSentAsOneRequest(t *testing.T) {
 		c.Send("GET k")
 		r.eventually("the router has accepted the read", func() bool {
 			// The blocked SET and i+1 reads are in flight.
-			return r.Server().Stats().InFlight == int64(2+i)
+			return r.Server().Stats.Snapshot().InFlight == int64(2+i)
 		})
 	}
 	close(b.release)

@@ -373,7 +373,7 @@ func TestStream_NewConnectionSendsShortWritesWithoutWaiting(t *testing.T) {
 	r := startRouter(t, f)
 	c := r.dial()
 	c.SendAll(slices.Repeat([]string{"INCR k"}, n)...)
-	r.eventually("all writes are in flight", func() bool { return r.Server().Stats().InFlight == n })
+	r.eventually("all writes are in flight", func() bool { return r.Server().Stats.Snapshot().InFlight == n })
 	close(b.release)
 	for range n {
 		c.Next()

@@ -32,7 +32,7 @@ var errOldCluster = errors.New("this router requires that all VegaDB nodes run r
 // introduce runs on every new connection to a node, before any client request is sent on it. It
 // sends the router's ID and its current revision of the users, and records the node's latest users
 // and cluster version from the reply. It is the Handshake of nodeclient.Options; see
-// session.Shared.IntroduceRouter for the node's side.
+// session.Access.IntroduceRouter for the node's side.
 func (r *Router) introduce(send func(*wire.Request) ([]byte, error)) error {
 	poll := wire.RouterPoll{RouterID: r.id, UsersRevision: r.users.Newest().Revision}
 	body, _ := json.Marshal(poll) // cannot fail for this type

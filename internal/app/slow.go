@@ -28,7 +28,7 @@ func (n *Node) ownSlowRequests() wire.SlowRequests {
 	// A node has two slow logs: one for its own clients' requests, and one for requests that other
 	// nodes forwarded to it. Notable prefers requests that probably caused a delay to those that
 	// only suffered from one.
-	for _, log := range []*metrics.CommandLog{&n.server.SlowLog.CommandLog, &n.server.SlowLog.Forwarded} {
+	for _, log := range []*metrics.CommandLog{&n.server.Stats.SlowLog.CommandLog, &n.server.Stats.SlowLog.Forwarded} {
 		for _, c := range log.Notable(maxSlowReported) {
 			own.Requests = append(own.Requests, c.SlowRequest)
 		}

@@ -24,7 +24,7 @@ func (n *Node) queryTop(ctx context.Context, q wire.TopQuery) []wire.TopAnswer {
 	for i, id := range slices.Sorted(maps.Keys(others)) {
 		wg.Go(func() { answers[i+1] = n.queryNode(ctx, id, others[id], q) })
 	}
-	answers[0] = top.Named(n.server.AnswerTop(q), cmp.Or(self, n.name), false)
+	answers[0] = top.Named(n.server.Admin.AnswerTop(q), cmp.Or(self, n.name), false)
 	routers := n.server.QueryRouters(ctx, q)
 	wg.Wait()
 
@@ -74,7 +74,7 @@ func (n *Node) answerTop(_ context.Context, request []byte) ([]byte, error) {
 	if err := json.Unmarshal(request, &q); err != nil {
 		return nil, err
 	}
-	a := n.server.AnswerTop(q)
+	a := n.server.Admin.AnswerTop(q)
 	for _, router := range n.server.Routers() {
 		a.Routers = append(a.Routers, router.Name)
 	}

@@ -230,16 +230,16 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	block()
 	// Fourth, a blocked client is redirected if another node becomes the leader.
 	p.SetLeader("10.0.0.2:8342", h.Engine.Partition([]byte("a")).Number)
-	h.Server.CheckLeaders()
+	h.Server.Messaging.CheckLeaders()
 	resptest.Check(t, c.Ready(), "-MOVED ...")
 	p.SetLeader("", h.Engine.Partition([]byte("a")).Number)
 	p.Change(func() { delete(p.LeaderErrors, h.Engine.Partition([]byte("a")).Number) })
 	block()
 	// If the partition has no known leader, the client is unblocked with an error instead.
 	p.RemoveLeader(h.Engine.Partition([]byte("a")).Number)
-	h.Server.CheckLeaders()
+	h.Server.Messaging.CheckLeaders()
 	resptest.Check(t, c.Ready(), "-UNBLOCKED ...")
-	if n := h.Server.BlockedClients.Load(); n != 0 {
+	if n := h.Server.Stats.BlockedClients.Load(); n != 0 {
 		t.Errorf("BlockedClients = %d, want 0", n)
 	}
 }

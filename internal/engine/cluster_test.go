@@ -70,7 +70,7 @@ func TestCluster_WaitingReadsUseBoundedMemory(t *testing.T) {
 		if held := conn.CopiedBytes(); held < wantMin || held > wantMax {
 			t.Errorf("%s: waiting reads hold %d bytes, want between %d and %d", name, held, wantMin, wantMax)
 		}
-		for conn.Session.Queue.Open > 0 || conn.Session.Paused {
+		for conn.Session.Queue.Open > 0 || conn.Session.Paused() {
 			for reads, _ := p.Waiting(); reads > 0; reads, _ = p.Waiting() {
 				p.Grant(0, nil)
 			}

@@ -67,9 +67,9 @@ func TestBackpressure_SmallInputCannotCauseUnboundedOutput(t *testing.T) {
 					drained += out
 					conn.Session.Resume()
 				}
-				if conn.Session.Paused || len(conn.Session.Out.Buf) > 0 {
+				if conn.Session.Paused() || len(conn.Session.Out.Buf) > 0 {
 					t.Errorf("%s: after draining, Paused = %v with %d bytes of output, want false and 0",
-						protocol, conn.Session.Paused,
+						protocol, conn.Session.Paused(),
 						len(conn.Session.Out.Buf))
 				}
 			}

@@ -132,11 +132,11 @@ func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
 				other := dialRESP(h)
 				write(t, hog, request)
 				suite.Eventually(t, "the large request", func() bool {
-					queued := slices.ContainsFunc(h.Server.Sessions.Open(), func(s *session.Session) bool {
+					queued := slices.ContainsFunc(h.Server.Connections.Open(), func(s *session.Session) bool {
 						// The transaction has queued its 60 GETs and the PING.
 						return s.Status.Activity.Queued.Load() == 61
 					})
-					return queued || h.Server.BlockedClients.Load() > 0 ||
+					return queued || h.Server.Stats.BlockedClients.Load() > 0 ||
 						(h.Engine.Running.Len() > 0 && h.Server.Buffers.Used() > 2<<20)
 				})
 				// Leave only 100 KiB free, which is too little for the 200 KiB value.

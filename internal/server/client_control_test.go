@@ -46,7 +46,7 @@ func TestClientControl_RepliesMatchRedis(t *testing.T) {
 	c.Want(-1, "CLIENT GETREDIR")
 	c.Want("", "CLIENT LIST TYPE pubsub")
 	c.Exchange(resptest.Inline("CLIENT KILL SKIPME no TYPE normal"))
-	if !c.Session.Closing {
+	if !c.Session.Closing() {
 		t.Error("the session is not closing after the client killed itself")
 	}
 }

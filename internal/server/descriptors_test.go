@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // Each connection uses a file descriptor, so the process's limit on open files caps the number of
@@ -20,11 +20,11 @@ import (
 // limit, so a limit of 20 leaves 10 for clients.
 func TestMaxConnections_StaysWithinTheLimitOnOpenFiles(t *testing.T) {
 	h := harness.New(t, harness.Options{})
-	h.Server.Descriptors = netloop.DivideDescriptors(20)
+	h.Server.Connections.Descriptors = netloop.DivideDescriptors(20)
 	for range 10 {
 		h.Connect()
 	}
-	if got := h.Server.MaxConnections(h.Server.Live.Current()); got != 10 {
+	if got := h.Server.Connections.MaxConnections(h.Server.Live.Current()); got != 10 {
 		t.Errorf("MaxConnections() = %d, want 10", got)
 	}
 }
@@ -36,15 +36,14 @@ func TestMaxConnections_DefaultCausesNoWarningWithLittleMemory(t *testing.T) {
 	c := config.Default()
 	c.BufferLimit = 32 << 20
 	for limit, want := range map[int]string{c.MaxConnections: "", 5000: "level=WARN"} {
-		// Build only the parts of the server's shared state that CheckConnections, the startup
-		// check, needs. An empty want means that nothing may be logged.
+		// An empty want means that nothing may be logged.
 		var log strings.Builder
-		var shared session.Shared
-		shared.Logger = slog.New(slog.NewTextHandler(&log, nil))
-		shared.Buffers = budget.New(func() int64 { return c.BufferLimit })
-		shared.UseDriver(nil)
+		logger := slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		shared := session.NewShared(session.Options{Commands: types.Table(), Live: config.NewLive(c), Logger: logger}, "")
+		defer shared.Cancel()
+		shared.Connections.UseDriver(nil)
 		c.MaxConnections = limit
-		shared.CheckConnections(&c)
+		shared.Connections.CheckConnections(&c)
 		if !strings.Contains(log.String(), want) || (want == "" && log.Len() > 0) {
 			t.Errorf("with max-connections %d, log = %q, want %q", limit, log.String(), want)
 		}

@@ -71,7 +71,7 @@ func TestEventLoop_NoDescriptorIsLeaked(t *testing.T) {
 			conns = append(conns, conn)
 		}
 		// The server may never see the connections that were reset, so do not wait for all 200.
-		suite.Eventually(t, "the connections are accepted", func() bool { return h.Server.Stats().Accepted > 160 })
+		suite.Eventually(t, "the connections are accepted", func() bool { return h.Server.Stats.Snapshot().Accepted > 160 })
 		stop(h, harness.Timeout)
 		for _, conn := range conns {
 			conn.Close()
@@ -124,15 +124,15 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 			}
 		}
 	}
-	defer func() { t.Logf("%d of %d commands were served", h.Server.Stats().Calls, 102*n) }()
-	suite.Eventually(t, "all commands are served", func() bool { return h.Server.Stats().Calls == uint64(102*n) })
+	defer func() { t.Logf("%d of %d commands were served", h.Server.Stats.Snapshot().Calls, 102*n) }()
+	suite.Eventually(t, "all commands are served", func() bool { return h.Server.Stats.Snapshot().Calls == uint64(102*n) })
 	active := memoryInUse()
 	// Run the reaper, which frees the buffers of idle connections.
 	h.Clock.Advance(2 * session.TrimAfter)
 	h.Server.ReapAll(h.Server.NowMs())
 	trimmed := make(chan struct{})
 	// Wait for the work that the reaper has posted to each socket, by queuing a function after it.
-	for _, ses := range h.Server.Sessions.Open() {
+	for _, ses := range h.Server.Connections.Open() {
 		ses.Link.(*session.Connection).Socket.Do(func() { trimmed <- struct{}{} })
 		<-trimmed
 	}
@@ -143,7 +143,7 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 		unix.Close(fd)
 	}
 	fds = nil
-	suite.Eventually(t, "all connections are closed", func() bool { return len(h.Server.Sessions.Open()) == 0 })
+	suite.Eventually(t, "all connections are closed", func() bool { return len(h.Server.Connections.Open()) == 0 })
 	baseline := memoryInUse()
 	t.Logf("%d connections hold %d bytes each when idle, and %d right after their commands",
 		n, (idle-baseline)/int64(n),

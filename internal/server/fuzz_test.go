@@ -64,7 +64,7 @@ func FuzzSession(f *testing.F) {
 		input := bytes.Clone(data)
 		rng := rand.New(rand.NewPCG(seed, 0))
 		var out []byte
-		for len(input) > 0 && !c.Session.Closing {
+		for len(input) > 0 && !c.Session.Closing() {
 			n := 1 + rng.IntN(len(input))
 			c.Session.Input(input[:n])
 			clear(input[:n]) // the session must not retain its input

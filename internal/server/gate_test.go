@@ -44,9 +44,9 @@ func TestDurability_ClientsAreServedWhileAnFsyncHangs(t *testing.T) {
 		value := strings.Repeat("x", size)
 		writer.SendRaw(resptest.Command("SET k", value) + strings.Repeat("GET k\r\n", gets))
 		suite.Eventually(t, "replies are waiting for the log",
-			func() bool { return h.Server.Stats().OutputBytes >= netloop.PauseOutput })
+			func() bool { return h.Server.Stats.Snapshot().OutputBytes >= netloop.PauseOutput })
 		reader.Want("value", "GET other")
-		if held := h.Server.Stats().OutputBytes; held > 2*netloop.PauseOutput+2*size {
+		if held := h.Server.Stats.Snapshot().OutputBytes; held > 2*netloop.PauseOutput+2*size {
 			t.Errorf("OutputBytes = %d during the stall, want at most %d", held, 2*netloop.PauseOutput+2*size)
 		}
 		release()
@@ -55,7 +55,7 @@ func TestDurability_ClientsAreServedWhileAnFsyncHangs(t *testing.T) {
 		for range gets {
 			writer.WantNext(value)
 		}
-		suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats().OutputBytes == 0 })
+		suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats.Snapshot().OutputBytes == 0 })
 	})
 }
 

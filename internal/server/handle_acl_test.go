@@ -138,7 +138,7 @@ func TestSetUser_DisconnectsSubscribersThatLoseAChannel(t *testing.T) {
 			root.Do("CLIENT LIST"))
 	}
 	if got := root.Exchange(resptest.Inline("AUTH bob any", "ACL DELUSER bob", "PING")); got != "+OK\r\n:1\r\n" ||
-		!root.Session.Closing {
+		!root.Session.Closing() {
 		t.Errorf("a client that deleted its own user received %q, want OK, 1 and a closed connection", got)
 	}
 }

@@ -134,7 +134,7 @@ func TestAuth_LimitsBeforeAuthenticationAreTight(t *testing.T) {
 		if name == "a negative count" { // an empty command, which Redis also ignores
 			continue
 		}
-		if !c.Session.Closing {
+		if !c.Session.Closing() {
 			t.Errorf("%s: the connection is still open, want it closed; output: %.80q", name, c.Take())
 		}
 		if out := c.Take(); len(out) > 2*redis.UnauthenticatedOutput {
@@ -194,7 +194,7 @@ func TestAuth_WrongPasswordsAreRejectedAndRateLimited(t *testing.T) {
 	}
 	h.Clock.Advance(time.Minute)
 	h.Connect().Want("+OK", "AUTH root root")
-	if st := h.Server.Stats(); st.AuthFailures != 10 {
+	if st := h.Server.Stats.Snapshot(); st.AuthFailures != 10 {
 		t.Errorf("AuthFailures = %d, want 10", st.AuthFailures)
 	}
 }
@@ -225,7 +225,7 @@ func TestAuth_OnlyDistinctWrongPasswordsCauseALockout(t *testing.T) {
 	}
 	// The stale password and the first guess use up the two failures allowed. The second guess and
 	// the correct password are then both locked out.
-	lockouts := h.Server.Stats().AuthLockouts
+	lockouts := h.Server.Stats.Snapshot().AuthLockouts
 	lines := strings.Count(log.String(), "is locked out")
 	if lockouts != 2 || lines != 1 || strings.Contains(log.String(), "guess") {
 		t.Errorf("AuthLockouts = %d, want 2 and a single log line that contains no password; log:\n%s",
@@ -240,9 +240,9 @@ func TestAuth_NativeHandshakeChecksCredentials(t *testing.T) {
 			Password: password}
 		c := h.Connect()
 		reply := harness.ParseServerHello(t, c.Exchange(string(hello.Append(nil))))
-		if reply.Status != want || c.Session.Closing != (want != wire.OK) {
+		if reply.Status != want || c.Session.Closing() != (want != wire.OK) {
 			t.Errorf("password %q: status = %v, closing = %v; want %v, closing only on failure",
-				password, reply.Status, c.Session.Closing, want)
+				password, reply.Status, c.Session.Closing(), want)
 		}
 	}
 	anonymous := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
@@ -260,10 +260,10 @@ func TestAuth_NativeHandshakeChecksCredentials(t *testing.T) {
 // advanceAndReap advances the clock and runs the reaper, which enforces timeouts, on c. It returns
 // the reason why the connection was closed, or "" if the reaper did not close it.
 func advanceAndReap(h *harness.Harness, c *harness.Conn, after time.Duration) string {
-	before := h.Server.Stats().Closed
+	before := h.Server.Stats.Snapshot().Closed
 	h.Clock.Advance(after)
-	h.Server.Reap(c.Session, h.Server.NowMs())
-	for reason, n := range h.Server.Stats().Closed {
+	h.Server.Connections.Reap(c.Session, h.Server.NowMs())
+	for reason, n := range h.Server.Stats.Snapshot().Closed {
 		if n > before[reason] {
 			return reason
 		}
@@ -278,7 +278,7 @@ func TestHandshakeTimeout_IsPausedDuringThePasswordCheck(t *testing.T) {
 	hold := sync.OnceFunc(func() { close(checking); <-resume })
 	var armed atomic.Bool
 	// Every password check reads this clock, which lets the test block the check.
-	h.Server.LoginLimiter = auth.NewLimiter(10, func() time.Time {
+	h.Server.Access.LoginLimiter = auth.NewLimiter(10, func() time.Time {
 		if armed.Load() {
 			hold()
 		}
@@ -319,7 +319,7 @@ func TestLimits_SlowClientsAreDisconnected(t *testing.T) {
 		dripping.Exchange("*")
 		h.Clock.Advance(2 * time.Second)
 	}
-	if got := advanceAndReap(h, dripping, 11*time.Second); got != "frame_timeout" && !dripping.Session.Closing {
+	if got := advanceAndReap(h, dripping, 11*time.Second); got != "frame_timeout" && !dripping.Session.Closing() {
 		t.Errorf("command incomplete for 31s: close reason = %q, want frame_timeout", got)
 	}
 
@@ -346,19 +346,19 @@ func TestLimits_UnreadRepliesAreBounded(t *testing.T) {
 	// and its second argument reports whether the client has read anything since the previous call.
 	var heldA, heldB, heldSmall int
 	a.Session.ChargeOutput(&heldA, 7*mib)
-	if a.Session.CheckOutput(heldA, false); a.Session.Closing {
+	if a.Session.CheckOutput(heldA, false); a.Session.Closing() {
 		t.Error("a client below output-limit was closed")
 	}
 	// The clients now hold 16 MiB in total, which exceeds buffer-limit. None has stalled yet, so
 	// none may be closed.
 	b.Session.ChargeOutput(&heldB, 9*mib)
 	small.Session.ChargeOutput(&heldSmall, 100)
-	if small.Session.CheckOutput(heldSmall, false); small.Session.Closing {
+	if small.Session.CheckOutput(heldSmall, false); small.Session.Closing() {
 		t.Error("a client was closed because of other clients' unread replies")
 	}
 	b.Session.CheckOutput(heldB, false)
 	h.Server.ReapAll(h.Server.NowMs())
-	if b.Session.Closing || b.Session.Disconnecting.Load() {
+	if b.Session.Closing() || b.Session.Disconnecting.Load() {
 		t.Error("a client was closed before it had time to read its replies")
 	}
 	// Client a keeps reading while b stalls, so only b must be closed.
@@ -372,7 +372,7 @@ func TestLimits_UnreadRepliesAreBounded(t *testing.T) {
 	}
 	b.Session.ChargeOutput(&heldB, 0)
 	a.Session.ChargeOutput(&heldA, 10*mib+1)
-	if a.Session.CheckOutput(heldA, true); !a.Session.Closing {
+	if a.Session.CheckOutput(heldA, true); !a.Session.Closing() {
 		t.Error("a client one byte over output-limit was not closed")
 	}
 	a.Session.ChargeOutput(&heldA, 0)
@@ -421,7 +421,7 @@ func TestLimits_OversizedNativeFrameClosesTheConnection(t *testing.T) {
 	if err := reply.Decode(frame); err != nil || reply.ID != 0 || reply.Status != wire.TooLarge {
 		t.Errorf("final frame = %+v, %v; want ID 0 and status TooLarge", reply, err)
 	}
-	if !c.Session.Closing {
+	if !c.Session.Closing() {
 		t.Error("the connection is still open after an oversized frame")
 	}
 }

@@ -44,7 +44,7 @@ func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
 
 	h.Clock.Advance(31 * time.Second)
 	c.Exchange(strings.Repeat("GET hot\r\n", 1000))
-	if h.Server.HotKeySampler.Sampling() {
+	if h.Server.Stats.HotKeySampler.Sampling() {
 		t.Error("still sampling 31s after the last call to HotKeys")
 	}
 	if found := h.Server.HotKeys(); len(found) != 0 {
@@ -61,7 +61,7 @@ func TestSlowCommands_KeepsTheMostRecent(t *testing.T) {
 	for i := range capacity + 5 {
 		recordSlow(h.Connect(), fmt.Sprint("command", i), time.Second)
 	}
-	entries := h.Server.SlowLog.Commands()
+	entries := h.Server.Stats.SlowLog.Commands()
 	if len(entries) != capacity || entries[0].Command != fmt.Sprint("command", capacity+4) ||
 		entries[capacity-1].Command != "command5" || entries[0].Seconds != 1 {
 		t.Errorf("the slow log has %d commands, from %+v to %+v; want only the most recent ones, newest first",

@@ -21,7 +21,7 @@ import (
 
 // commandLatency returns the total latency of a command, in seconds, and its number of calls.
 func commandLatency(h *harness.Harness, command string) (float64, uint64) {
-	for _, c := range h.Server.Stats().Commands {
+	for _, c := range h.Server.Stats.Snapshot().Commands {
 		if c.Name == command {
 			return c.Latency.SumSeconds, c.Calls
 		}
@@ -42,7 +42,7 @@ func TestLatency_IncludesTheDiskWaitOfAWrite(t *testing.T) {
 	release := disk.Stall()
 	defer release()
 	writer.Send("SET k v")
-	suite.Eventually(t, "the reply is waiting for the disk", func() bool { return h.Server.Stats().OutputBytes > 0 })
+	suite.Eventually(t, "the reply is waiting for the disk", func() bool { return h.Server.Stats.Snapshot().OutputBytes > 0 })
 	start := time.Now()
 	reader.Want(nil, "GET absent")
 	if _, calls := commandLatency(h, "set"); calls != 0 {
@@ -70,7 +70,7 @@ func TestLatency_ExcludesConsoleCommands(t *testing.T) {
 	defer clientEnd.Close()
 	h.Server.ServeUser(serverEnd, h.Server.Addr(), auth.Everybody())
 	resptest.New(t, clientEnd).Want(nil, "GET absent")
-	if s := h.Server.Stats(); s.Calls != 0 || s.Misses != 0 {
+	if s := h.Server.Stats.Snapshot(); s.Calls != 0 || s.Misses != 0 {
 		t.Errorf("a console command was counted as %d calls and %d misses, want 0 and 0", s.Calls, s.Misses)
 	}
 }

@@ -63,11 +63,11 @@ func TestLinger_ClientCanReadTheFinalReply(t *testing.T) {
 				t.Errorf("%s: the client read %q, %v, want %q and EOF", test.name, out, err, test.want)
 			}
 			conn.Close()
-			suite.Eventually(t, "the connection is closed", func() bool { return len(h.Server.Sessions.Open()) == 0 })
+			suite.Eventually(t, "the connection is closed", func() bool { return len(h.Server.Connections.Open()) == 0 })
 		}
 		dial(h)
 		suite.Eventually(t, "the first connection is accepted",
-			func() bool { return len(h.Server.Sessions.Open()) == 1 })
+			func() bool { return len(h.Server.Connections.Open()) == 1 })
 		// The connection above occupies the only slot. A client that is rejected for exceeding
 		// max-connections must also be able to read its error.
 		other := dial(h)
@@ -113,7 +113,7 @@ func TestReject_GivesTheReasonOnAPortWithTLS(t *testing.T) {
 		})
 		listen(h, driver)
 		dial(h)
-		suite.Eventually(t, "the server is full", func() bool { return len(h.Server.Sessions.Open()) == 1 })
+		suite.Eventually(t, "the server is full", func() bool { return len(h.Server.Connections.Open()) == 1 })
 		for name, wrap := range map[string]func(net.Conn) net.Conn{
 			"TLS":       func(c net.Conn) net.Conn { return tls.Client(c, &tls.Config{InsecureSkipVerify: true}) },
 			"plaintext": func(c net.Conn) net.Conn { return c },
@@ -215,10 +215,10 @@ func TestStop_DoesNotWaitForIdleConnections(t *testing.T) {
 		listen(h, driver)
 		dialRESP(h).Want("+PONG", "PING")
 		h.Clock.Advance(2 * time.Second)
-		if idle := h.Server.NowMs() - h.Server.Sessions.Open()[0].Status.LastActive.Load(); idle < 2000 {
+		if idle := h.Server.NowMs() - h.Server.Connections.Open()[0].Status.LastActive.Load(); idle < 2000 {
 			t.Error("the session has been idle for less than 2s, want at least 2s")
 		}
-		if stop(h, harness.Timeout); len(h.Server.Sessions.Open()) != 0 {
+		if stop(h, harness.Timeout); len(h.Server.Connections.Open()) != 0 {
 			t.Error("a connection is still open after Stop")
 		}
 	})

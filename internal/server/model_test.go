@@ -359,9 +359,9 @@ func drive(c *harness.Conn, rng *rand.Rand, input []byte) string {
 		}
 	}
 	c.Settle()
-	if c.Session.Queue.Open != 0 || c.Session.Paused || c.Session.Queue.Head != nil {
+	if c.Session.Queue.Open != 0 || c.Session.Paused() || c.Session.Queue.Head != nil {
 		c.T.Fatalf("after settling, %d replies are pending and Paused = %v, want 0 and false",
-			c.Session.Queue.Open, c.Session.Paused)
+			c.Session.Queue.Open, c.Session.Paused())
 	}
 	return c.Take()
 }

@@ -49,7 +49,7 @@ func TestSlowLog_RecordsCommandArguments(t *testing.T) {
 	)
 
 	var got []string
-	for _, entry := range slices.Backward(h.Server.SlowLog.Commands()) {
+	for _, entry := range slices.Backward(h.Server.Stats.SlowLog.Commands()) {
 		got = append(got, strings.Join(entry.Args, " "))
 	}
 	// Arguments are truncated to 128 bytes, and an entry holds at most 32 of them, including the
@@ -80,7 +80,7 @@ func TestSlowLog_DoesNotCountEarlierCommandsOfAPipeline(t *testing.T) {
 	p.Commit(1)
 	c.WantNext("+OK")
 
-	log := h.Server.SlowLog.Commands()
+	log := h.Server.Stats.SlowLog.Commands()
 	i := slices.IndexFunc(log, func(entry metrics.LoggedCommand) bool { return slices.Contains(entry.Args, "k") })
 	if i < 0 || log[i].Seconds >= time.Hour.Seconds() {
 		t.Errorf("slow log = %+v, want a SET that took less than an hour", log)
@@ -210,7 +210,7 @@ func TestSlowLog_SlowCommandsAreLoggedWithoutTheirArguments(t *testing.T) {
 
 // recordSlow adds a command with the given name and duration to the slow log, without running it.
 func recordSlow(c *harness.Conn, name string, took time.Duration) {
-	c.Session.Shared.NoteSlow(c.Session, new(session.Subject).Describe(name), took, request.Runs{Count: 1, Time: took})
+	c.Session.Shared.Stats.NoteSlow(c.Session, new(session.Subject).Describe(name), took, request.Runs{Count: 1, Time: took})
 }
 
 func TestSlowLog_NamesScriptsAndKeysButNoValues(t *testing.T) {
@@ -236,14 +236,14 @@ func TestSlowLog_NamesScriptsAndKeysButNoValues(t *testing.T) {
 		h := harness.New(t, harness.Options{})
 		c := h.Connect()
 		c.Want(digest, `SCRIPT LOAD "`+source+`"`)
-		h.Server.SlowLog.Reset()
+		h.Server.Stats.SlowLog.Reset()
 		c.Session.Meter.Batch.Began = time.Now().Add(-time.Hour)
 		c.Session.FrontEnd.Consume([]byte(input + "\r\n"))
 		c.Session.Meter.EndBatch()
 		c.Receive()
 
 		got := ""
-		for _, entry := range h.Server.SlowLog.Commands() {
+		for _, entry := range h.Server.Stats.SlowLog.Commands() {
 			got += strings.Join(entry.Words(), " ") + "\n"
 		}
 		if !strings.Contains(got, want+"\n") || strings.Contains(got, "secret") {

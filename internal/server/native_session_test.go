@@ -173,9 +173,9 @@ func TestNative_InFlightIsLimited(t *testing.T) {
 		input = append(input, harness.Frame(uint32(i), wire.OpIncrement, 0, wire.AppendIncrement(nil, 0, "n", 1, 0))...)
 	}
 	c.Session.Input(input)
-	if c.Session.Queue.Open != limit || !c.Session.Paused {
+	if c.Session.Queue.Open != limit || !c.Session.Paused() {
 		t.Errorf("%d requests are in flight and Paused = %v, want %d and true",
-			c.Session.Queue.Open, c.Session.Paused, limit)
+			c.Session.Queue.Open, c.Session.Paused(), limit)
 	}
 	// Once writes start to commit, the session must resume and reply to every request.
 	p.AutoComplete(t, rand.New(rand.NewPCG(1, 1)))

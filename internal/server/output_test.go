@@ -46,7 +46,7 @@ func TestOutput_ClientMayWriteItsWholePipelineBeforeItReads(t *testing.T) {
 				t.Fatalf("reply %d = %.40q, %v, want the stored value", i, got, err)
 			}
 		}
-		suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats().OutputBytes == 0 })
+		suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats.Snapshot().OutputBytes == 0 })
 	})
 }
 
@@ -72,8 +72,8 @@ func TestOutput_PipelineOverTheLimitReceivesAnError(t *testing.T) {
 				conn := dial(h)
 				write(t, conn, strings.Repeat("GET k"+strings.Repeat(" ", 400)+"\r\n", gets))
 				suite.Eventually(t, "the connection is closed for exceeding the limit",
-					func() bool { return h.Server.Counters.Closed[test.reason].Load() > 0 })
-				if held := h.Server.Stats().OutputBytes; held < 3<<20 || held > 12<<20 {
+					func() bool { return h.Server.Stats.Counters.Closed[test.reason].Load() > 0 })
+				if held := h.Server.Stats.Snapshot().OutputBytes; held < 3<<20 || held > 12<<20 {
 					t.Errorf("OutputBytes = %d, want 3 to 12 MiB", held)
 				}
 				out, err := io.ReadAll(conn)
@@ -87,7 +87,7 @@ func TestOutput_PipelineOverTheLimitReceivesAnError(t *testing.T) {
 					t.Errorf("read %d replies followed by %q, %v; want some of the replies followed by an "+
 						"error that names the limit", complete, last, err)
 				}
-				if n := h.Server.Counters.Closed[test.reason].Load(); n != 1 {
+				if n := h.Server.Stats.Counters.Closed[test.reason].Load(); n != 1 {
 					t.Errorf("%d connections were closed with reason %s, want 1", n, test.reason)
 				}
 			})
@@ -113,11 +113,11 @@ func TestOutput_LimitsHoldOverTLS(t *testing.T) {
 		// (session.PauseInput).
 		write(t, conn, strings.Repeat("GET k"+strings.Repeat(" ", 800)+"\r\n", gets))
 		suite.Eventually(t, "the connection is closed for exceeding the limit", func() bool {
-			if reason == metrics.ClosedWriteTimeout && h.Server.Stats().OutputBytes > 0 {
+			if reason == metrics.ClosedWriteTimeout && h.Server.Stats.Snapshot().OutputBytes > 0 {
 				h.Clock.Advance(100 * time.Millisecond)
 				h.Server.ReapAll(h.Server.NowMs())
 			}
-			return h.Server.Counters.Closed[reason].Load() > 0
+			return h.Server.Stats.Counters.Closed[reason].Load() > 0
 		})
 		out, err := io.ReadAll(conn)
 		if len(out) >= size*gets ||
@@ -126,6 +126,6 @@ func TestOutput_LimitsHoldOverTLS(t *testing.T) {
 				reason, len(out), err)
 		}
 		conn.Close()
-		suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats().OutputBytes == 0 })
+		suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats.Snapshot().OutputBytes == 0 })
 	}
 }

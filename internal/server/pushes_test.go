@@ -55,7 +55,7 @@ func TestAbsentClient_IsDisconnectedAt32MiBOfUnreadMessages(t *testing.T) {
 				nonReader.SendAll("HELLO 3", test.listen)
 				var ses *session.Session
 				suite.Eventually(t, "the client is listening", func() bool {
-					for _, ses = range h.Server.Sessions.Open() {
+					for _, ses = range h.Server.Connections.Open() {
 						if c := redis.Describe(ses); c.Subscribed || c.Monitor || c.Tracking {
 							return c.Blocked || !strings.Contains(test.listen, "BLPOP")
 						}
@@ -66,7 +66,7 @@ func TestAbsentClient_IsDisconnectedAt32MiBOfUnreadMessages(t *testing.T) {
 				sent := 0
 				for ; !ses.Disconnecting.Load() && sent <= session.MaxUnreadMessages+kernelBytes; sent += len(large) {
 					sender.Exchange(test.cause)
-					h.Server.Reap(ses, h.Server.NowMs()+time.Hour.Milliseconds())
+					h.Server.Connections.Reap(ses, h.Server.NowMs()+time.Hour.Milliseconds())
 					// Let the queue drain, because a full queue of invalidations would be collapsed
 					// into a single message.
 					if driver == "loops" && strings.Contains(test.listen, "TRACKING") {
@@ -88,7 +88,7 @@ func TestAbsentClient_IsDisconnectedAt32MiBOfUnreadMessages(t *testing.T) {
 						"limit enforced at about 32 MiB", sent>>20, disconnected, used)
 				}
 				nonReader.Close()
-				h.Server.Disconnect(ses, metrics.ClosedKilled, "the test is over")
+				h.Server.Connections.Disconnect(ses, metrics.ClosedKilled, "the test is over")
 				suite.Eventually(t, "the memory is released", func() bool { return h.Server.Buffers.Used() < 1<<20 })
 			})
 		}

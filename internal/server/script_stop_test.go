@@ -49,7 +49,7 @@ func TestScript_IsAbortedWhenItsClientDisconnects(t *testing.T) {
 				// The server sees EOF, and must treat the client as disconnected.
 				conn.CloseWrite()
 				suite.Eventually(t, "the session and its script to finish",
-					func() bool { return len(h.Server.Sessions.Open()) == 0 && h.Engine.Running.Len() == 0 })
+					func() bool { return len(h.Server.Connections.Open()) == 0 && h.Engine.Running.Len() == 0 })
 			})
 		})
 	}

@@ -181,7 +181,7 @@ func TestCallStats_EveryCallIsCountedOnce(t *testing.T) {
 			c.DoAll("SET a 1", "GET a", "GET b", "INCR a", "INCR a", "SET x", "KEYS *", "MSET a 1 b 2",
 				"SET word w", "INCR word")
 			got := map[string][2]uint64{}
-			for _, st := range h.Server.Stats().Commands {
+			for _, st := range h.Server.Stats.Snapshot().Commands {
 				got[st.Name] = [2]uint64{st.Calls, st.Errors}
 			}
 			// Each pair holds the calls and the errors. "SET x" is rejected for its argument count,

@@ -168,12 +168,12 @@ func TestSockets_SlowReaderIsThrottledAndReceivesEverything(t *testing.T) {
 			defer conn.Close()
 			conn.SetReadBuffer(64 << 10)
 			write(t, conn, strings.Repeat(requests.String(), rounds))
-			suite.Eventually(t, "output piles up", func() bool { return h.Server.Stats().OutputBytes > 0 })
+			suite.Eventually(t, "output piles up", func() bool { return h.Server.Stats.Snapshot().OutputBytes > 0 })
 			in := bufio.NewReaderSize(conn, 4<<10)
 			got := make([]byte, want.Len())
 			var maxBuffered int64
 			for round := range rounds {
-				maxBuffered = max(maxBuffered, h.Server.Stats().OutputBytes)
+				maxBuffered = max(maxBuffered, h.Server.Stats.Snapshot().OutputBytes)
 				if _, err := io.ReadFull(in, got); err != nil {
 					t.Fatal(err)
 				}
@@ -181,7 +181,7 @@ func TestSockets_SlowReaderIsThrottledAndReceivesEverything(t *testing.T) {
 					t.Fatalf("round %d: the replies do not match the stored values", round)
 				}
 			}
-			suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats().OutputBytes == 0 })
+			suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats.Snapshot().OutputBytes == 0 })
 			// The replies total 16 MiB, of which the server may buffer at most a quarter at a time.
 			return maxBuffered <= 4<<20
 		})
@@ -211,8 +211,8 @@ func TestSockets_ThousandConnectionsComeAndGo(t *testing.T) {
 				conn.Close()
 			}
 		}
-		suite.Eventually(t, "all sessions are removed", func() bool { return len(h.Server.Sessions.Open()) == 0 })
-		st := h.Server.Stats()
+		suite.Eventually(t, "all sessions are removed", func() bool { return len(h.Server.Connections.Open()) == 0 })
+		st := h.Server.Stats.Snapshot()
 		// Both normal closes and resets must be counted as closed by the peer.
 		if st.Accepted != 1000 || st.Closed["peer"] != 1000 || st.Connections["resp"]+st.Connections["unknown"] != 0 {
 			t.Errorf("accepted = %d, closed by peer = %d, open = %v; want 1000, 1000 and none",
@@ -228,7 +228,7 @@ func TestSockets_ConnectionsOverTheLimitAreRejectedUntilOneCloses(t *testing.T) 
 	for range 3 {
 		open = append(open, dial(h))
 	}
-	suite.Eventually(t, "three connections are open", func() bool { return len(h.Server.Sessions.Open()) == 3 })
+	suite.Eventually(t, "three connections are open", func() bool { return len(h.Server.Connections.Open()) == 3 })
 	// A fourth connection exceeds the limit, so it receives an error and is closed.
 	out, err := io.ReadAll(dial(h))
 	if string(out) != "-ERR max number of clients reached\r\n" || err != nil {
@@ -236,7 +236,7 @@ func TestSockets_ConnectionsOverTheLimitAreRejectedUntilOneCloses(t *testing.T) 
 	}
 	// Closing one connection lets a new one in.
 	open[0].Close()
-	suite.Eventually(t, "one connection is closed", func() bool { return len(h.Server.Sessions.Open()) == 2 })
+	suite.Eventually(t, "one connection is closed", func() bool { return len(h.Server.Connections.Open()) == 2 })
 	conn := dial(h)
 	write(t, conn, "PING\r\nQUIT\r\n")
 	if out, err := io.ReadAll(conn); string(out) != "+PONG\r\n+OK\r\n" || err != nil {
@@ -267,7 +267,7 @@ func TestSockets_BothProtocolsShareOnePort(t *testing.T) {
 		if r := readReply(t, replies); r.ID != 2 || string(r.Body) != "from-resp" {
 			t.Errorf("GET returned %+v, want ID 2 and the value from-resp", r)
 		}
-		if st := h.Server.Stats(); st.Connections["resp"] != 1 || st.Connections["native"] != 1 {
+		if st := h.Server.Stats.Snapshot(); st.Connections["resp"] != 1 || st.Connections["native"] != 1 {
 			t.Errorf("open connections = %v, want one for each protocol", st.Connections)
 		}
 	})

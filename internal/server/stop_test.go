@@ -48,13 +48,13 @@ func TestStop_RepliesToInFlightRequests(t *testing.T) {
 		listen(h, driver)
 		conn := dial(h)
 		idle := dial(h)
-		suite.Eventually(t, "both connections are accepted", func() bool { return len(h.Server.Sessions.Open()) == 2 })
+		suite.Eventually(t, "both connections are accepted", func() bool { return len(h.Server.Connections.Open()) == 2 })
 		release := disk.Stall()
 		defer release()
 		// The commands execute, but their replies must wait for the stalled fsync.
 		write(t, conn, strings.Repeat("INCR n\r\n", writes)+"GET n\r\n")
 		suite.Eventually(t, "the writes are waiting for the disk",
-			func() bool { return h.Server.Stats().OutputBytes == replyBytes(writes, 1) })
+			func() bool { return h.Server.Stats.Snapshot().OutputBytes == replyBytes(writes, 1) })
 		// Stop must close the idle connection immediately, but keep waiting for the busy one.
 		stopped := make(chan struct{})
 		go func() { defer close(stopped); stop(h, harness.Timeout) }()
@@ -102,7 +102,7 @@ func TestStop_UnderLoadIsQuickAndLosesNothing(t *testing.T) {
 				}
 			})
 		}
-		suite.Eventually(t, "500 commands are executed", func() bool { return h.Server.Stats().Calls > 500 })
+		suite.Eventually(t, "500 commands are executed", func() bool { return h.Server.Stats.Snapshot().Calls > 500 })
 		if took := stop(h, harness.Timeout); took > 20*time.Second {
 			t.Errorf("Stop took %v, want at most 20s", took)
 		}
@@ -131,7 +131,7 @@ func TestStop_DoesNotWaitForPeersThatDoNotRead(t *testing.T) {
 		// Request about 18 MB, far more than the socket buffers hold, and never read it.
 		conn.SetReadBuffer(16 << 10)
 		write(t, conn, strings.Repeat("GET big\r\n", 300))
-		suite.Eventually(t, "output piles up", func() bool { return h.Server.Stats().OutputBytes > 0 })
+		suite.Eventually(t, "output piles up", func() bool { return h.Server.Stats.Snapshot().OutputBytes > 0 })
 		if took := stop(h, harness.Timeout); took < netloop.StopTimeout || took > netloop.StopTimeout+20*time.Second {
 			t.Errorf("Stop took %v, want slightly more than %v", took, netloop.StopTimeout)
 		}
@@ -148,7 +148,7 @@ func TestStop_AbortsPendingRequestsWhenTheContextIsDone(t *testing.T) {
 		conn := dial(h)
 		write(t, conn, "SET a 1\r\n")
 		suite.Eventually(t, "the write is waiting for the disk",
-			func() bool { return h.Server.Stats().OutputBytes > 0 })
+			func() bool { return h.Server.Stats.Snapshot().OutputBytes > 0 })
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
 		if err := h.Server.Stop(ctx); err == nil {
@@ -186,7 +186,7 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 				write(t, conn, input)
 				suite.Eventually(t, "the reads are waiting", func() bool {
 					reads, _ := p.Waiting()
-					return reads > 0 && (name == "resp" || h.Server.InFlight.Load() == gets)
+					return reads > 0 && (name == "resp" || h.Server.Stats.InFlight.Load() == gets)
 				})
 				grant := func() {
 					for reads, _ := p.Waiting(); reads > 0; reads-- { // one barrier per chunk of input
@@ -200,16 +200,16 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 						if name == "resp" { // RESP reads wait in the input buffer
 							return h.Server.Unsent.Load() > 0
 						}
-						return h.Server.InFlight.Load() < gets && h.Server.InFlight.Load() > 0
+						return h.Server.Stats.InFlight.Load() < gets && h.Server.Stats.InFlight.Load() > 0
 					})
 				}
 				conn.SetLinger(0)
 				conn.Close()
 				suite.Eventually(t, "the connection is closed", func() bool {
 					grant() // input that has already arrived is still executed
-					return len(h.Server.Sessions.Open()) == 0
+					return len(h.Server.Connections.Open()) == 0
 				})
-				suite.Eventually(t, name+": nothing is in flight", func() bool { return h.Server.InFlight.Load() == 0 })
+				suite.Eventually(t, name+": nothing is in flight", func() bool { return h.Server.Stats.InFlight.Load() == 0 })
 			}
 		}
 	})
@@ -231,15 +231,15 @@ func TestStop_NothingStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 		}
 		suite.Eventually(t, "the writes are waiting for the disk",
 			// Five connections each sent ten INCRs and one GET.
-			func() bool { return h.Server.Stats().OutputBytes == replyBytes(50, 5) })
+			func() bool { return h.Server.Stats.Snapshot().OutputBytes == replyBytes(50, 5) })
 		// With a linger time of 0, Close resets the connection.
 		for _, conn := range conns {
 			conn.SetLinger(0)
 			conn.Close()
 		}
 		release()
-		suite.Eventually(t, "the connections are closed", func() bool { return len(h.Server.Sessions.Open()) == 0 })
-		suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats().OutputBytes == 0 })
+		suite.Eventually(t, "the connections are closed", func() bool { return len(h.Server.Connections.Open()) == 0 })
+		suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats.Snapshot().OutputBytes == 0 })
 		// The writes took effect even though their replies were never delivered.
 		h.Connect().Want("50", "GET n")
 	})

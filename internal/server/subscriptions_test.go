@@ -157,5 +157,5 @@ func TestPublish_ClientMayFloodItself(t *testing.T) {
 	c := dialRESP(h, "HELLO 3", "SUBSCRIBE news")
 	go c.Send("PUBLISH news", strings.Repeat("x", session.MaxUnreadMessages+1))
 	c.WantClosed()
-	suite.Eventually(t, "the connection is closed", func() bool { return len(h.Server.Sessions.Open()) == 0 })
+	suite.Eventually(t, "the connection is closed", func() bool { return len(h.Server.Connections.Open()) == 0 })
 }

@@ -50,7 +50,7 @@ func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 		// another goroutine takes over.
 		writer.Send("SET k v")
 		suite.Eventually(t, "the reply is waiting for the disk",
-			func() bool { return h.Server.Stats().OutputBytes > 0 })
+			func() bool { return h.Server.Stats.Snapshot().OutputBytes > 0 })
 		reader.Want(nil, "GET absent")
 		release()
 		writer.WantNext("+OK")

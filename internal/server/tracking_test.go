@@ -45,7 +45,7 @@ func TestClientTracking_InvalidatesChangedKeys(t *testing.T) {
 		c.Want("+RESET", "RESET")
 		// RESET turns tracking off, which GETREDIR reports as -1.
 		c.Want(-1, "CLIENT GETREDIR")
-		if n := h.Server.Hub.TrackingClients(); n != 0 {
+		if n := h.Server.Messaging.Hub.TrackingClients(); n != 0 {
 			t.Errorf("%d clients are tracked after RESET, want 0", n)
 		}
 	})

@@ -65,7 +65,7 @@ type Options struct {
 	Audited      func(since int64) []metrics.Event
 	HotKeys      func() []keysample.Key
 	SlowRequests func(context.Context, *auth.User) (wire.SlowRequests, error)
-	// Top and DisconnectClient are the methods of session.Shared that serve the Clients page.
+	// Top and DisconnectClient are the methods of session.Admin that serve the Clients page.
 	Top              func(context.Context, *auth.User) (wire.Top, error)
 	DisconnectClient func(context.Context, wire.ClientGroup) (closed int, missed []wire.TopServer)
 

@@ -32,7 +32,7 @@ func serveAdmin(s *frontEnd, req *wire.Request) error {
 	// empty prefix).
 	maySeeKeys := user.MayOnPrefix(auth.Scan, nil)
 	pending := s.async(func(ctx context.Context, w *resp.Writer) (err error) {
-		w.Buf, err = s.shared.Admin(ctx, user, body)
+		w.Buf, err = s.shared.Admin.Execute(ctx, user, body)
 		if err == nil && !maySeeKeys {
 			w.Buf, err = wire.AdminReplyWithoutKeys(body, w.Buf)
 		}

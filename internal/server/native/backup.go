@@ -105,17 +105,17 @@ func (s *Service) backUp(ctx context.Context, w *resp.Writer, body *wire.BackupB
 	piece := wire.BackupPiece{Token: body.Token}
 	switch {
 	case flags&wire.BackupEnd != 0:
-		s.Local.Backups.End(body.Token, int(body.Partition))
+		s.process.Local.Backups.End(body.Token, int(body.Partition))
 	case flags&wire.BackupKeep != 0:
-		err = s.Local.Backups.Keep(ctx, body.Token, int(body.Partition))
+		err = s.process.Local.Backups.Keep(ctx, body.Token, int(body.Partition))
 	default:
 		// This is BackupAll. A nonzero body.Token names an abandoned backup, which BeginAll closes.
 		var partitions int
-		piece.Token, partitions, err = s.Local.Backups.BeginAll(ctx, body.Token)
+		piece.Token, partitions, err = s.process.Local.Backups.BeginAll(ctx, body.Token)
 		// This reply reuses Size for the partition count, and Index for the version offset, which
 		// nodes add to a log index to form a key's version.
 		piece.Size = uint64(partitions)
-		piece.Index = uint64(s.Local.State.VersionOffset())
+		piece.Index = uint64(s.process.Local.State.VersionOffset())
 	}
 	if err == nil {
 		w.Buf = piece.AppendHeader(w.Buf)
@@ -130,7 +130,7 @@ func (s *Service) forwardBackup(ctx context.Context, w *resp.Writer, body *wire.
 	}
 	var reply wire.Response
 	req := wire.Request{Op: wire.OpBackup, OpFlags: flags, Body: body.Append(nil)}
-	if err := s.Cluster.Forward(ctx, int(body.Partition), &req, &reply); err != nil {
+	if err := s.process.Cluster.Forward(ctx, int(body.Partition), &req, &reply); err != nil {
 		return err
 	}
 	if reply.Status == wire.NotFound {
@@ -142,13 +142,13 @@ func (s *Service) forwardBackup(ctx context.Context, w *resp.Writer, body *wire.
 
 // pieceLimit returns the maximum number of file bytes in the reply to body.
 func (s *Service) pieceLimit(body *wire.BackupBody) uint32 {
-	return min(s.Limits.MaxFrame-wire.BackupPieceOverhead, maxBackupPiece, cmp.Or(body.MaxBytes, maxBackupPiece))
+	return min(s.process.Limits.MaxFrame-wire.BackupPieceOverhead, maxBackupPiece, cmp.Or(body.MaxBytes, maxBackupPiece))
 }
 
 // readBackup writes one piece of a partition's backup file to w.
 func (s *Service) readBackup(ctx context.Context, w *resp.Writer, body *wire.BackupBody) error {
 	buf := make([]byte, s.pieceLimit(body))
-	info, n, err := s.Local.Backups.Read(ctx, body.Token, int(body.Partition), int64(body.Offset), buf)
+	info, n, err := s.process.Local.Backups.Read(ctx, body.Token, int(body.Partition), int64(body.Offset), buf)
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ import (
 func (s *frontEnd) Consume(data []byte) int {
 	s.limits.MaxValue = uint32(s.shared.Live.Current().MaxValueBytes)
 	n := 0
-	for n < len(data) && !s.conn.Paused && !s.conn.Closing && !s.conn.PauseIfOutputFull() {
+	for n < len(data) && !s.conn.Paused() && !s.conn.Closing() && !s.conn.PauseIfOutputFull() {
 		if !s.handshakeDone {
 			size := s.readHello(data[n:])
 			if size == 0 {
@@ -37,10 +37,10 @@ func (s *frontEnd) Consume(data []byte) int {
 			continue
 		}
 		if s.MustWait() {
-			s.conn.Paused = true
+			s.conn.Pause()
 			break
 		}
-		if size := s.runPrefetched(data[n:]); size > 0 || s.conn.Paused {
+		if size := s.runPrefetched(data[n:]); size > 0 || s.conn.Paused() {
 			n += size
 			continue
 		}
@@ -74,7 +74,7 @@ func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 	err := req.Decode(frame)
 	if err != nil {
 		req.Flags = 0 // the flags of a malformed request cannot be trusted
-	} else if s.shared.Pause.Possible() && s.isPaused(req) {
+	} else if s.shared.Connections.Pause.Possible() && s.isPaused(req) {
 		if err = conn.WaitForUnpause(); err == nil {
 			req.Body = nil
 			return false
@@ -251,17 +251,17 @@ func (s *frontEnd) runPrefetched(data []byte) (consumed int) {
 	}
 	s.conn.Backend.Prefetch(nil, group.ops[:n])
 	for i := range n {
-		if s.conn.Paused || s.conn.Closing || s.MustWait() || s.conn.PauseIfOutputFull() {
+		if s.conn.Paused() || s.conn.Closing() || s.MustWait() || s.conn.PauseIfOutputFull() {
 			break
 		}
 		// Make the result of this key's prefetch available to the handler.
-		s.conn.Hint = group.ops[i].Hint
+		s.hint = group.ops[i].Hint
 		if !s.executeFrame(frames[i]) {
 			break
 		}
 		consumed = group.ends[i]
 	}
-	s.conn.Hint = request.Hint{}
+	s.hint = request.Hint{}
 	return consumed
 }
 

@@ -11,7 +11,7 @@ import (
 // Requests forwarded by another node or a router are not paused either, because that server has
 // already applied the pause to its own clients.
 func (s *frontEnd) isPaused(req *wire.Request) bool {
-	active, all := s.shared.Pause.State()
+	active, all := s.shared.Connections.Pause.State()
 	if !active || s.conn.IsForwarder() {
 		return false
 	}

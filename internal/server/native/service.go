@@ -28,13 +28,12 @@ type Broadcaster interface {
 
 // Service is the server's entry point to the native binary protocol. It creates a front end, which
 // parses and executes requests, for each native connection. It also watches the topology (the
-// cluster's nodes and each partition's leader), so that RunPusher can send changes to clients. The
-// embedded session.Shared holds the state that is common to all protocols.
+// cluster's nodes and each partition's leader), so that RunPusher can send changes to clients.
 //
 // A Service is safe for concurrent use.
 type Service struct {
-	*session.Shared
-
+	process     *session.Process
+	connections *session.Connections
 	broadcaster Broadcaster
 	onTopology  func()
 
@@ -48,7 +47,8 @@ type Service struct {
 // changed.
 func NewService(shared *session.Shared, broadcaster Broadcaster, onTopology func()) *Service {
 	s := &Service{
-		Shared: shared, broadcaster: broadcaster, onTopology: onTopology,
+		process: &shared.Process, connections: &shared.Connections,
+		broadcaster: broadcaster, onTopology: onTopology,
 		topologyChanged: make(chan struct{}, 1),
 	}
 	s.RefreshEpoch()
@@ -61,5 +61,5 @@ func NewService(shared *session.Shared, broadcaster Broadcaster, onTopology func
 
 // NewFrontEnd returns the front end for a session whose client has started a native handshake.
 func (s *Service) NewFrontEnd(conn *session.Session) session.FrontEnd {
-	return &frontEnd{conn: conn, out: &conn.Out, limits: s.Limits, shared: s.Shared, service: s}
+	return &frontEnd{conn: conn, out: &conn.Out, limits: s.process.Limits, shared: conn.Shared, service: s}
 }

@@ -70,7 +70,7 @@ func (s *Service) RunPusher() {
 	for behind := false; ; {
 		if !behind {
 			select {
-			case <-s.Ctx.Done():
+			case <-s.process.Ctx.Done():
 				return
 			case <-s.topologyChanged:
 			}
@@ -83,11 +83,11 @@ func (s *Service) RunPusher() {
 		} else {
 			behind = s.PushToAll()
 			if behind {
-				t, _ := s.Local.Topology()
+				t, _ := s.process.Local.Topology()
 				next = time.Now().Add(pushDelay(len(t.Nodes)))
 			}
 		}
-		if !timeutil.Sleep(s.Ctx, pushInterval) {
+		if !timeutil.Sleep(s.process.Ctx, pushInterval) {
 			return
 		}
 	}
@@ -95,7 +95,7 @@ func (s *Service) RunPusher() {
 
 // RefreshEpoch updates s.epoch from the current topology and returns the topology's version.
 func (s *Service) RefreshEpoch() (version uint64) {
-	t, version := s.Local.Topology()
+	t, version := s.process.Local.Topology()
 	s.epoch.Store(t.Epoch)
 	return version
 }
@@ -109,7 +109,7 @@ func (s *Service) RefreshEpoch() (version uint64) {
 func (s *Service) PushToAll() (behind bool) {
 	version := s.RefreshEpoch()
 	s.onTopology()
-	for _, ses := range s.Sessions.Open() {
+	for _, ses := range s.connections.Open() {
 		front, ok := ses.LoadFrontEnd().(*frontEnd)
 		if !ok {
 			continue
@@ -132,7 +132,7 @@ func (s *Service) PushToAll() (behind bool) {
 func (s *frontEnd) pushTopology(p *push) {
 	p.queued.Store(false)
 	t, version := s.conn.Topology()
-	if s.conn.Closing || len(s.out.Buf) >= session.PauseOutput || version <= p.version.Load() {
+	if s.conn.Closing() || len(s.out.Buf) >= session.PauseOutput || version <= p.version.Load() {
 		return
 	}
 	// The connection's user has been removed, and must not receive further topologies.

@@ -103,7 +103,7 @@ func changeUsers(s *frontEnd, spec *command.Spec, change usersChange) {
 		if err := change(ctx, w, users, by); err != nil {
 			return err
 		}
-		if servers, _ := s.shared.ConfirmUsers(); len(servers) > 0 {
+		if servers, _ := s.shared.Access.ConfirmUsers(); len(servers) > 0 {
 			return resp.Err(wire.UnconfirmedUsersText + resp.OneLine(strings.Join(servers, ", ")))
 		}
 		return nil
@@ -119,10 +119,10 @@ func runWithUsers(s *frontEnd, spec *command.Spec, change usersChange) {
 	revoked := false
 	// While this flag is set, revoking access does not close this connection, so that the reply can
 	// be sent first.
-	s.conn.Login.ChangesUsers.Store(true)
+	s.conn.Login.SetChangingUsers(true)
 	s.async(spec, func(ctx context.Context, w *resp.Writer) error {
 		err := change(ctx, w, users, by)
-		revoked = s.shared.CloseRevoked(s.conn)
+		revoked = s.shared.Access.CloseRevoked(s.conn)
 		if wireErr, ok := errors.AsType[*wire.Error](err); ok {
 			return wireErr
 		}
@@ -131,7 +131,7 @@ func runWithUsers(s *frontEnd, spec *command.Spec, change usersChange) {
 		}
 		return err
 	}, func() {
-		s.conn.Login.ChangesUsers.Store(false)
+		s.conn.Login.SetChangingUsers(false)
 		if revoked {
 			s.conn.Fail(metrics.ClosedKilled, errors.New(session.Revoked))
 		}

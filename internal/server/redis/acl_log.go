@@ -41,7 +41,7 @@ func DescribeClient(conn *session.Session) string {
 // handleACLLog executes ACL LOG [count | RESET]. It lists the most recent denials, 10 by default.
 func handleACLLog(s *frontEnd, cmd call) {
 	if len(cmd.args) == 3 && resp.EqualFold(cmd.args[2], "reset") {
-		s.shared.ACLLog.Reset()
+		s.shared.Access.ACLLog.Reset()
 		s.out.OK()
 		return
 	}
@@ -50,7 +50,7 @@ func handleACLLog(s *frontEnd, cmd call) {
 		s.out.Error(err)
 		return
 	}
-	entries := s.shared.ACLLog.Newest(max(count, 0))
+	entries := s.shared.Access.ACLLog.Newest(max(count, 0))
 	s.out.Array(len(entries))
 	for _, r := range entries {
 		s.out.Pairs(

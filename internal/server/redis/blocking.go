@@ -126,7 +126,7 @@ func (s *frontEnd) signalBlocked(event uint32) bool {
 func (s *Service) keysOfBlockedClients() (all, streams int) {
 	keys := map[string]bool{}
 	streamKeys := map[string]bool{}
-	for _, conn := range s.Sessions.Open() {
+	for _, conn := range s.connections.Open() {
 		front := frontEndOf(conn)
 		if front == nil {
 			continue
@@ -187,7 +187,7 @@ func (b *blocked) handleEvents() {
 	case events&eventStopped != 0: // checked first, because a shutdown also causes a hang-up
 		b.fail(errUnblockedByStop)
 	case events&eventHungUp != 0: // as in Redis, don't reply, and ignore later input
-		b.s.conn.Closing = true
+		b.s.conn.CloseAfterReplies()
 		b.finish(false)
 	case events&eventIsolated != 0:
 		b.fail(errIsolated) // see closeIfIsolated
@@ -203,7 +203,7 @@ func (b *blocked) handleEvents() {
 // command and returns false.
 func (b *blocked) admit(args [][]byte) bool {
 	s := b.s
-	s.conn.Hint = request.Hint{}
+	s.hint = request.Hint{}
 	err := s.checkState(b.spec)
 	if err == nil {
 		err = s.admitCommand(b.spec, args)
@@ -272,12 +272,12 @@ func (b *blocked) attempt() (again bool) {
 	if tracked := noteOf(b.pending).tracked; tracked != nil {
 		tracked.Open()
 		s.conn.Request.Tracker = tracked
-		s.conn.RequestReusable = false
+		s.conn.InvalidateRequest()
 	}
 	s.scratch = resp.Writer{Proto: s.out.Proto}
 	// Require a new read barrier, since the barrier of an earlier attempt does not cover writes
 	// made after it.
-	s.conn.State.Input++
+	s.conn.RequireNewReadBarrier()
 	pending := s.conn.Execute(&s.conn.Request, &s.scratch)
 	b.waiter.Attempted()
 	if pending == nil {
@@ -336,7 +336,7 @@ func (b *blocked) beginWaiting() {
 		return
 	}
 	b.waiting = true
-	s.shared.BlockedClients.Add(1)
+	s.shared.Stats.BlockedClients.Add(1)
 	if !b.deadline.IsZero() {
 		b.timer = time.AfterFunc(time.Until(b.deadline), func() { b.signal(eventTimeout) })
 	}
@@ -348,7 +348,7 @@ func (s *frontEnd) signalMissedEvents() {
 	switch {
 	case s.conn.State.HungUp.Load():
 		s.signalBlocked(eventHungUp)
-	case s.shared.Draining():
+	case s.shared.Connections.Draining():
 		s.signalBlocked(eventStopped)
 	}
 }
@@ -388,7 +388,7 @@ func (b *blocked) finish(served bool) {
 		b.timer.Stop()
 	}
 	if b.waiting {
-		s.shared.BlockedClients.Add(-1)
+		s.shared.Stats.BlockedClients.Add(-1)
 	}
 	s.conn.MarkDone(b.pending)
 }

@@ -175,7 +175,7 @@ func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User
 		w.Int(1)
 	case spec.Tag == command.TagScriptLoad: // also on a router, which may have to keep the script
 		s.loadEverywhere(ctx, w, user, args)
-	case !s.HasNode() && c.reach&nodesOnly == 0:
+	case !s.process.HasNode() && c.reach&nodesOnly == 0:
 		s.delegate(ctx, w, args)
 	case c.everywhere != nil:
 		c.everywhere(ctx, s, w, args)
@@ -202,7 +202,7 @@ func (s *Service) delegate(ctx context.Context, w *resp.Writer, args [][]byte) {
 	req := commandRequest(w.Proto, args)
 	req.OpFlags = wire.CommandToAll
 	var reply wire.Response
-	err := s.Cluster.Forward(ctx, proxy.AnyPartition, req, &reply)
+	err := s.process.Cluster.Forward(ctx, proxy.AnyPartition, req, &reply)
 	if err := cmp.Or(err, reply.Err()); err != nil {
 		proxy.WriteError(w, err)
 	} else {
@@ -222,16 +222,16 @@ func (s *Service) recipients(ctx context.Context, to reach) (all []recipient, er
 	if to&nodesOnly == 0 {
 		all = s.routers.all()
 	}
-	isMember := s.HasNode() && s.HasProxy()
+	isMember := s.process.HasNode() && s.process.HasProxy()
 	// A cluster node appears in the member list below. A standalone node or a router has to add
 	// itself, although a router is left out of a nodesOnly broadcast.
-	if !isMember && (s.HasNode() || to&nodesOnly == 0) {
+	if !isMember && (s.process.HasNode() || to&nodesOnly == 0) {
 		all = append(all, recipient{name: "this server", send: s.executeHere})
 	}
-	if !s.HasProxy() {
+	if !s.process.HasProxy() {
 		return all, nil
 	}
-	members, err := s.Cluster.Members(ctx)
+	members, err := s.process.Cluster.Members(ctx)
 	for _, m := range members {
 		send := func(ctx context.Context, proto int, args [][]byte) ([]byte, error) {
 			if to&untilDown != 0 {
@@ -251,7 +251,7 @@ func (s *Service) sendUntilDown(ctx context.Context, node proxy.Member, req *wir
 	defer cancel(nil)
 	go func() {
 		for timeutil.Sleep(ctx, pollRetry) {
-			if s.HasNode() && s.Local.Admin.SeesAsDown(node.ID) {
+			if s.process.HasNode() && s.process.Local.Admin.SeesAsDown(node.ID) {
 				cancel(errDown)
 			}
 		}
@@ -273,7 +273,7 @@ func (s *Service) sendUntilDown(ctx context.Context, node proxy.Member, req *wir
 
 // executeHere executes this process's part of a broadcast and returns the encoded reply.
 func (s *Service) executeHere(_ context.Context, proto int, args [][]byte) ([]byte, error) {
-	spec, err := s.Commands.Resolve(args)
+	spec, err := s.process.Commands.Resolve(args)
 	if err != nil || !s.IsBroadcast(spec) {
 		return []byte("-ERR this version does not support the command\r\n"), nil
 	}
@@ -301,7 +301,7 @@ var errDown = wire.NewError(wire.Unavailable, "it is down")
 func (s *Service) sendToAll(ctx context.Context, proto int, args [][]byte, to reach) ([][]byte, *resp.Error) {
 	timeout := broadcastTimeout
 	if to&untilDown != 0 {
-		if s.HasNode() && s.HasProxy() && !s.Local.Ready() {
+		if s.process.HasNode() && s.process.HasProxy() && !s.process.Local.Ready() {
 			return nil, session.ErrLoading // this node would reject every attempt
 		}
 		timeout = untilDownTimeout
@@ -323,7 +323,7 @@ func (s *Service) sendToAll(ctx context.Context, proto int, args [][]byte, to re
 		wg.Go(func() { replies[i], errs[i] = r.send(ctx, proto, args) })
 	}
 	var problems []string
-	if s.HasNode() && s.HasProxy() && to&(nodesOnly|bestEffort) == 0 {
+	if s.process.HasNode() && s.process.HasProxy() && to&(nodesOnly|bestEffort) == 0 {
 		for _, name := range s.missedRouters(ctx) {
 			problems = append(problems, "router "+name+": it is not connected to this node")
 		}

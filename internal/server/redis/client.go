@@ -71,7 +71,7 @@ func Describe(conn *session.Session) clients.Entry {
 // clientScope returns the context in which the filters of CLIENT LIST and CLIENT KILL are
 // evaluated. self is the ID of the calling client, or 0 if there is none.
 func (s *Service) clientScope(self uint64) clients.Scope {
-	return clients.Scope{Now: s.NowMs(), Self: self, HasUser: s.hasUser, Databases: s.Databases}
+	return clients.Scope{Now: s.process.NowMs(), Self: self, HasUser: s.hasUser, Databases: s.process.Databases}
 }
 
 // exceptCaller appends a filter to a CLIENT LIST or CLIENT KILL command that excludes the calling
@@ -98,7 +98,7 @@ func handleClientList(s *frontEnd, cmd call) {
 // listClients executes CLIENT LIST in this process.
 func listClients(s *Service, w *resp.Writer, args [][]byte) {
 	var all []clients.Entry
-	for _, conn := range s.Clients() {
+	for _, conn := range s.connections.Clients() {
 		all = append(all, Describe(conn))
 	}
 	clients.WriteList(w, args, s.clientScope(0), all)
@@ -123,7 +123,7 @@ func unblockClient(s *Service, w *resp.Writer, args [][]byte) {
 		return
 	}
 	var n int64
-	for _, conn := range s.Clients() {
+	for _, conn := range s.connections.Clients() {
 		if front := frontEndOf(conn); conn.ID == uint64(id) && front != nil && front.signalBlocked(event) {
 			n = 1
 		}

@@ -65,18 +65,18 @@ func pauseClients(s *Service, w *resp.Writer, args [][]byte) {
 	case err != nil:
 		w.Error(err)
 	default:
-		s.Pause.Start(d, all)
+		s.connections.Pause.Start(d, all)
 		w.OK()
 	}
 }
 
 func unpauseClients(s *Service, w *resp.Writer, _ [][]byte) {
-	s.Pause.End()
+	s.connections.Pause.End()
 	w.OK()
 }
 
 // hasUser reports whether a user with the given name exists.
-func (s *Service) hasUser(name string) bool { return s.Users.Find(name) != nil }
+func (s *Service) hasUser(name string) bool { return s.process.Users.Find(name) != nil }
 
 // handleClientKill executes CLIENT KILL. Other connections are closed by a broadcast. If the filter
 // also matches the caller, its connection is closed after the reply.
@@ -123,9 +123,9 @@ func killClients(s *Service, w *resp.Writer, args [][]byte) {
 		return
 	}
 	killed := 0
-	for _, conn := range s.Clients() {
+	for _, conn := range s.connections.Clients() {
 		if filter.Matches(new(Describe(conn))) {
-			s.Disconnect(conn, metrics.ClosedKilled, "CLIENT KILL")
+			s.connections.Disconnect(conn, metrics.ClosedKilled, "CLIENT KILL")
 			killed++
 		}
 	}
@@ -145,11 +145,11 @@ func handleClientReply(s *frontEnd, cmd call) {
 	switch strings.ToLower(string(cmd.args[2])) {
 	case "on":
 		s.replyMode = replyOn
-		s.conn.Muted = false
+		s.conn.SetMuted(false)
 		s.out.OK()
 	case "off":
 		s.replyMode = replyOff
-		s.conn.Muted = true
+		s.conn.SetMuted(true)
 	case "skip":
 		if s.replyMode == replyOn {
 			s.replyMode = replySkip
@@ -170,7 +170,7 @@ type silence struct {
 // Messages and the confirmations of the subscribe and unsubscribe commands are still sent.
 func (s *frontEnd) beginSilence(spec *command.Spec) silence {
 	before := silence{mode: s.replyMode, mark: len(s.out.Buf), nonePending: !s.hasPending()}
-	s.conn.Muted = spec == nil || !spec.Has(command.Subscribes)
+	s.conn.SetMuted(spec == nil || !spec.Has(command.Subscribes))
 	if s.replyMode == replySkip {
 		s.replyMode = replyOn
 	}
@@ -180,14 +180,14 @@ func (s *frontEnd) beginSilence(spec *command.Spec) silence {
 // endSilence discards the reply to the command that has been executed since beginSilence.
 func (s *frontEnd) endSilence(before silence) {
 	switch {
-	case s.conn.Postponed: // it will be executed later
+	case s.conn.Postponed(): // it will be executed later
 		s.replyMode = before.mode
 	// The reply can be truncated from the output only if no earlier replies were pending. Otherwise,
 	// they could be appended after the mark, and the command has a muted pending reply instead.
-	case s.conn.Muted && before.nonePending:
+	case s.conn.Muted() && before.nonePending:
 		s.out.Truncate(before.mark)
 	}
-	s.conn.Muted = false
+	s.conn.SetMuted(false)
 }
 
 // errNoDebugger is the reply to SCRIPT DEBUG YES.

@@ -17,14 +17,14 @@ func commandLogHandlers() map[string]handler {
 		"len": func(s *frontEnd, log *metrics.CommandLog, _ [][]byte) { s.out.Count(len(log.Commands())) },
 		"reset": func(s *frontEnd, log *metrics.CommandLog, _ [][]byte) {
 			log.Reset()
-			if log == &s.shared.SlowLog.CommandLog {
-				s.shared.SlowLog.Forwarded.Reset()
+			if log == &s.shared.Stats.SlowLog.CommandLog {
+				s.shared.Stats.SlowLog.Forwarded.Reset()
 			}
 			s.out.OK()
 		},
 	} {
 		handlers["slowlog|"+name] = func(s *frontEnd, cmd call) {
-			execute(s, &s.shared.SlowLog.CommandLog, cmd.args[2:])
+			execute(s, &s.shared.Stats.SlowLog.CommandLog, cmd.args[2:])
 		}
 		handlers["commandlog|"+name] = func(s *frontEnd, cmd call) {
 			// The log type is the last argument, as in COMMANDLOG GET 10 slow.
@@ -43,11 +43,11 @@ func commandLogHandlers() map[string]handler {
 func (s *Service) commandLog(name []byte) *metrics.CommandLog {
 	switch strings.ToLower(string(name)) {
 	case "slow":
-		return &s.SlowLog.CommandLog
+		return &s.stats.SlowLog.CommandLog
 	case "large-request":
-		return &s.LargeRequests
+		return &s.stats.LargeRequests
 	case "large-reply":
-		return &s.LargeReplies
+		return &s.stats.LargeReplies
 	}
 	return nil
 }

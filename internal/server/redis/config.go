@@ -83,10 +83,10 @@ func handleConfigSet(s *frontEnd, cmd call) {
 // changeSettings applies the changes atomically, so that either all of them take effect or none.
 // Its error is formatted for CONFIG SET.
 func (s *Service) changeSettings(pairs []config.Pair) *resp.Error {
-	return settingError(s.Live.Set(pairs, func(old, updated *config.Server) error {
+	return settingError(s.process.Live.Set(pairs, func(old, updated *config.Server) error {
 		// The number in effect can differ from the old setting, so even an unchanged value is a request.
 		if count := requestedDatabases(pairs); count > 0 {
-			if err := s.Local.State.RequestDatabases(count); err != nil {
+			if err := s.process.Local.State.RequestDatabases(count); err != nil {
 				return err
 			}
 		}
@@ -96,31 +96,31 @@ func (s *Service) changeSettings(pairs []config.Pair) *resp.Error {
 
 // rewriteHere executes CONFIG REWRITE on this node.
 func rewriteHere(s *Service, w *resp.Writer, _ [][]byte) {
-	if s.RewriteSettings == nil {
+	if s.process.RewriteSettings == nil {
 		w.Errf("The server is running without a config file that it can rewrite: start it with --config")
 		return
 	}
-	if err := s.Live.WhileUnchanged(s.RewriteSettings); err != nil {
+	if err := s.process.Live.WhileUnchanged(s.process.RewriteSettings); err != nil {
 		w.Errf("Rewriting config file: %s", err)
 		return
 	}
-	s.UserManager.Rewritten(s.Ctx)
+	s.process.UserManager.Rewritten(s.process.Ctx)
 	w.OK()
 }
 
 // applySettings propagates changed settings to the components that need to be notified. All other
 // settings are read each time they are used.
 func (s *Service) applySettings(old, updated *config.Server) error {
-	s.Local.Memory.SetMemoryLimit(updated.MemoryLimit)
-	s.Local.Memory.SetEviction(updated.Eviction)
-	s.Hub.SetKeyspaceEvents(updated.KeyspaceEvents)
-	s.UserManager.Configure(updated)
+	s.process.Local.Memory.SetMemoryLimit(updated.MemoryLimit)
+	s.process.Local.Memory.SetEviction(updated.Eviction)
+	s.messaging.Hub.SetKeyspaceEvents(updated.KeyspaceEvents)
+	s.process.UserManager.Configure(updated)
 	s.Hooks.timeEach(updated.MeasuresEach())
 	if updated.MaxConnections != old.MaxConnections {
-		s.CheckConnections(updated)
+		s.connections.CheckConnections(updated)
 	}
-	if s.SettingsChanged != nil {
-		return s.SettingsChanged(old, updated)
+	if s.process.SettingsChanged != nil {
+		return s.process.SettingsChanged(old, updated)
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ var (
 // acceptSettings applies the changes on a node. On a router, it only checks that the nodes would
 // accept them.
 func (s *Service) acceptSettings(pairs []config.Pair) *resp.Error {
-	if s.HasNode() {
+	if s.process.HasNode() {
 		return s.changeSettings(pairs)
 	}
 	if slices.ContainsFunc(pairs, func(p config.Pair) bool { return s.isRouterSetting(p.Name) }) {
@@ -40,7 +40,7 @@ func (s *Service) acceptSettings(pairs []config.Pair) *resp.Error {
 // isRouterSetting reports whether name is one of the router's own settings, which shadow the node
 // settings of the same name.
 func (s *Service) isRouterSetting(name string) bool {
-	return name == "requirepass" || len(s.Parameters(func(setting string) bool { return setting == name })) > 0
+	return name == "requirepass" || len(s.process.Parameters(func(setting string) bool { return setting == name })) > 0
 }
 
 // setHere executes a CONFIG SET that was broadcast by another process.
@@ -53,7 +53,7 @@ func setHere(s *Service, w *resp.Writer, args [][]byte) {
 		if err == nil && slices.ContainsFunc(pairs, isEventsSetting) {
 			// The cluster's stored value may be older than the one just set. Mark it as seen, so
 			// that FollowEventsSetting does not apply it.
-			s.clusterEvents = s.Local.State.KeyspaceEvents()
+			s.clusterEvents = s.process.Local.State.KeyspaceEvents()
 		}
 	}
 	writeOKOr(w, err)
@@ -92,7 +92,7 @@ func (s *Service) nodeParameters(args [][]byte) (names [][]byte) {
 // router's own settings matched.
 func getWithNodes(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
 	pairs := s.parameters(matchSettings(args))
-	if names := s.nodeParameters(args); !s.HasNode() && len(names) > 0 {
+	if names := s.nodeParameters(args); !s.process.HasNode() && len(names) > 0 {
 		// args[:2] is "CONFIG GET". The patterns are replaced with the exact names.
 		nodePairs, err := s.sender.Get(ctx, slices.Concat(args[:2], names))
 		if err != nil && len(pairs) == 0 {
@@ -109,12 +109,12 @@ func getWithNodes(ctx context.Context, s *Service, w *resp.Writer, args [][]byte
 func (s *Service) FollowEventsSetting() {
 	s.eventsMu.Lock()
 	defer s.eventsMu.Unlock()
-	letters := s.Local.State.KeyspaceEvents()
+	letters := s.process.Local.State.KeyspaceEvents()
 	if letters == s.clusterEvents {
 		return
 	}
 	s.clusterEvents = letters
 	if err := s.changeSettings([]config.Pair{{Name: eventsSetting, Value: letters}}); err != nil {
-		s.Logger.Warn("failed to apply the cluster's keyspace-events setting", "err", err)
+		s.process.Logger.Warn("failed to apply the cluster's keyspace-events setting", "err", err)
 	}
 }

@@ -60,7 +60,7 @@ func (x *settingsSender) Send(ctx context.Context, pairs []config.Pair) *resp.Er
 		return x.execute(ctx, args, bestEffort)
 	}
 	if count := requestedDatabases(pairs); count > database.Low {
-		if err := x.service.Cluster.StoreSetting(ctx, databasesSetting, strconv.Itoa(count)); err != nil {
+		if err := x.service.process.Cluster.StoreSetting(ctx, databasesSetting, strconv.Itoa(count)); err != nil {
 			return x.sendError(proxy.RESPError(err))
 		}
 		// Let the client use the new databases immediately. A failure here only delays that.
@@ -77,7 +77,7 @@ func (x *settingsSender) Send(ctx context.Context, pairs []config.Pair) *resp.Er
 			return err
 		}
 	}
-	if err := x.service.Cluster.StoreSetting(ctx, "keyspace-events", pairs[eventsIndex].Value); err != nil {
+	if err := x.service.process.Cluster.StoreSetting(ctx, "keyspace-events", pairs[eventsIndex].Value); err != nil {
 		return x.sendError(proxy.RESPError(err))
 	}
 	return x.execute(ctx, resp.Args("config", "set", eventsSetting, pairs[eventsIndex].Value), bestEffort)
@@ -143,7 +143,7 @@ func (x *settingsSender) execute(ctx context.Context, args [][]byte, to reach) *
 // itself before it sends it to the others, so on a node the error must not suggest that nothing
 // happened.
 func (x *settingsSender) sendError(cause *resp.Error) *resp.Error {
-	if !x.service.HasNode() {
+	if !x.service.process.HasNode() {
 		return cause
 	}
 	return resp.Errf("some nodes may have executed the command, but the request to the others failed (%s)",

@@ -46,7 +46,7 @@ func handleReset(s *frontEnd, _ call) {
 	s.fromReplicas = false
 	s.noTouch = false
 	s.replyMode = replyOn
-	s.conn.Muted = false
+	s.conn.SetMuted(false)
 	s.transaction.reset()
 	stopMonitor(s)
 	s.conn.Login.Reset()

@@ -85,7 +85,7 @@ func handleSelect(s *frontEnd, cmd call) {
 // mayGetDatabase reports whether database db, which this process does not know of, may exist or be
 // about to.
 func (s *Service) mayGetDatabase(db int) bool {
-	return !s.HasNode() || !s.Local.Ready() || db < s.Live.Current().Databases
+	return !s.process.HasNode() || !s.process.Local.Ready() || db < s.process.Live.Current().Databases
 }
 
 // databaseTimeout is the longest time for which awaitDatabase waits.
@@ -100,14 +100,14 @@ func (s *Service) awaitDatabase(ctx context.Context, db int) *resp.Error {
 	const pollInterval = 10 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
 	defer cancel()
-	if !s.HasNode() && db >= s.Databases.Count() {
-		if err := s.Cluster.RefreshDatabases(ctx); err != nil {
+	if !s.process.HasNode() && db >= s.process.Databases.Count() {
+		if err := s.process.Cluster.RefreshDatabases(ctx); err != nil {
 			return proxy.RESPError(err)
 		}
 	}
 	// Evaluate mayGetDatabase before the number, which may be raised in between.
-	for pending := s.mayGetDatabase(db); db >= s.Databases.Count(); pending = s.mayGetDatabase(db) {
-		if !pending || !s.HasNode() {
+	for pending := s.mayGetDatabase(db); db >= s.process.Databases.Count(); pending = s.mayGetDatabase(db) {
+		if !pending || !s.process.HasNode() {
 			return request.ErrNoDatabase
 		}
 		if !timeutil.Sleep(ctx, pollInterval) {
@@ -134,9 +134,9 @@ func requestedDatabases(pairs []config.Pair) int {
 // parameters returns the matching settings for CONFIG GET. For databases, it reports the number in
 // effect, which can differ from the node's setting.
 func (s *Service) parameters(match func(name string) bool) []config.Pair {
-	pairs := s.Parameters(match)
+	pairs := s.process.Parameters(match)
 	if i := slices.IndexFunc(pairs, func(p config.Pair) bool { return p.Name == databasesSetting }); i >= 0 {
-		pairs[i].Value = strconv.Itoa(s.Databases.Count())
+		pairs[i].Value = strconv.Itoa(s.process.Databases.Count())
 	}
 	return pairs
 }
@@ -169,7 +169,7 @@ func (s *frontEnd) selectDatabase(db int) {
 		s.Database = db
 		// The connection reuses one Request for consecutive commands, and it still names the old
 		// database.
-		s.conn.RequestReusable = false
+		s.conn.InvalidateRequest()
 		s.publishInfo()
 	}
 }

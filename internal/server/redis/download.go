@@ -122,8 +122,7 @@ func (d *download) Continue(conn *session.Session) {
 	})
 	pending.Then = func() { d.send(conn, t.piece[:n], err) }
 	conn.Queue.Push(pending)
-	conn.Paused = true
-	conn.Postponed = true
+	conn.Postpone()
 }
 
 // send appends a piece of the file to the output, preceded by the header if it is the first. A
@@ -141,14 +140,14 @@ func (d *download) send(conn *session.Session, piece []byte, err error) {
 		return
 	}
 	d.Close()
-	conn.Postponed = false
+	conn.EndPostponement()
 	switch {
 	// Nothing has been sent yet, so the failure can still be reported as an ordinary error reply.
 	case !t.begun:
 		out.Errf("%s", resp.OneLine(err.Error()))
 	case err == io.EOF:
 		out.Buf = append(out.Buf, t.mark...)
-		conn.Closing = true
+		conn.CloseAfterReplies()
 	default:
 		conn.Fail(metrics.ClosedFailedSync, err)
 	}

@@ -113,7 +113,7 @@ func basicHandlers() map[string]handler {
 		"bgrewriteaof":   handleRewrite,
 		"module|list":    func(s *frontEnd, _ call) { writeModules(s.out) },
 		"config|resetstat": func(s *frontEnd, _ call) {
-			s.shared.Counters.Reset()
+			s.shared.Stats.Counters.Reset()
 			s.out.OK()
 		},
 		"shutdown": handleShutdown,

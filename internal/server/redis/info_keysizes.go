@@ -21,7 +21,7 @@ func requestsKeySizes(args [][]byte) bool {
 // writeInfoWithKeySizes scans all keys and writes an INFO reply that includes the Keysizes section.
 // It is slow and must not run on an event loop.
 func writeInfoWithKeySizes(w *resp.Writer, args [][]byte, view infoView) error {
-	sizes, err := view.Engine.KeySizes()
+	sizes, err := view.process.Engine.KeySizes()
 	if err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ var errIsolated = session.ErrIsolated
 
 // inOutage reports whether a request that needs a majority would probably fail now.
 func (s *Service) inOutage() bool {
-	return s.HasProxy() && (s.Starting() || s.SinceLastProbe() > disconnectAfter)
+	return s.process.HasProxy() && (s.process.Starting() || s.process.SinceLastProbe() > disconnectAfter)
 }
 
 // needsDisconnect reports whether the client will switch to another server only if it is
@@ -122,7 +122,7 @@ func (s *frontEnd) closesOnOutage(spec *command.Spec) bool {
 // checkSetup returns errIsolated for a setup command that an isolated server should not attempt.
 // An attempt could have an unknown outcome, which would have to be reported as an error.
 func (s *frontEnd) checkSetup(spec *command.Spec, args [][]byte) error {
-	if !hasEffect(spec) || !s.service.Isolated() || !needsDisconnect(s.conn) || s.wantsErrors() {
+	if !hasEffect(spec) || !s.service.process.Isolated() || !needsDisconnect(s.conn) || s.wantsErrors() {
 		return nil
 	}
 	// Libraries set only this parameter. An operator may need to change the others on this node.
@@ -173,20 +173,20 @@ func (s *frontEnd) hangUp(reason metrics.CloseReason, cause error) {
 // isolated. It runs until the server stops.
 func (s *Service) CloseWaitingClients() {
 	wasIsolated := false
-	for timeutil.Sleep(s.Ctx, time.Second) {
-		isolated := s.Isolated()
+	for timeutil.Sleep(s.process.Ctx, time.Second) {
+		isolated := s.process.Isolated()
 		switch {
 		case isolated && wasIsolated:
 			// Act only on the second check in a row. A process that was merely paused completes a
 			// new probe almost immediately.
-			for _, conn := range s.Sessions.Open() {
+			for _, conn := range s.connections.Open() {
 				s.closeIfWaiting(conn)
 			}
 		case isolated:
-			s.Logger.Warn("this server is isolated from its cluster and is closing the connections that it " +
+			s.process.Logger.Warn("this server is isolated from its cluster and is closing the connections that it " +
 				"cannot serve: see /readyz")
 		case wasIsolated:
-			s.Logger.Info("this server can reach its cluster again")
+			s.process.Logger.Info("this server can reach its cluster again")
 		}
 		wasIsolated = isolated
 	}
@@ -204,7 +204,7 @@ func (s *Service) closeIfWaiting(conn *session.Session) {
 	case b != nil && conn.RedisCluster:
 		b.signal(eventIsolated)
 	case !needsDisconnect(conn):
-	case b != nil && !s.HasNode():
+	case b != nil && !s.process.HasNode():
 		// A router waits out the outage, so that it never loses an element that was already popped.
 	case front.signalBlocked(eventIsolated): // an attempt in flight can still return an element
 	case front.subscribed():

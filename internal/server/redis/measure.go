@@ -36,7 +36,7 @@ func serveMeasured(s *frontEnd, spec *command.Spec, args [][]byte) {
 	// replica is up to date.
 	took := time.Since(began) + s.conn.Meter.Waited
 	replyBytes := len(s.out.Buf) - mark
-	if s.conn.Postponed {
+	if s.conn.Postponed() {
 		return // the command is measured when it is retried
 	}
 	// If serve added an entry to the reply queue, the reply is not ready yet, and measureDeferred
@@ -77,23 +77,23 @@ func measureDeferred(s *frontEnd, w *session.PendingReply, replyBytes int) {
 	}
 	logged := w.Subject.Describe(note.spec.FullName())
 	logged.Args = w.SlowArgs
-	s.shared.NoteLarge(s.conn, &s.shared.LargeReplies, c.LargeRepliesKept, logged.Words(), replyBytes)
+	s.shared.Stats.NoteLarge(s.conn, &s.shared.Stats.LargeReplies, c.LargeRepliesKept, logged.Words(), replyBytes)
 }
 
 // logIfSlow adds a command to the SLOWLOG if its duration reached the threshold.
 func logIfSlow(s *frontEnd, spec *command.Spec, args [][]byte, took time.Duration) {
-	if took < s.shared.SlowLimit() {
+	if took < s.shared.Stats.SlowLimit() {
 		return
 	}
 	meter := &s.conn.Meter
 	c := meter.Subject.Describe(spec.FullName())
 	c.Args = metrics.SlowWords(spec, args)
-	s.shared.NoteSlow(s.conn, c, took, request.Runs{Count: 1, Time: took - meter.Waited})
+	s.shared.Stats.NoteSlow(s.conn, c, took, request.Runs{Count: 1, Time: took - meter.Waited})
 }
 
 // logLarge calls logSizes, unless the command was postponed or serveMeasured is going to do so.
 func logLarge(s *frontEnd, spec *command.Spec, args [][]byte, replyBytes int) {
-	if !s.conn.Postponed && !s.conn.Meter.TimesEach() {
+	if !s.conn.Postponed() && !s.conn.Meter.TimesEach() {
 		logSizes(s, spec, args, replyBytes)
 	}
 }
@@ -101,13 +101,13 @@ func logLarge(s *frontEnd, spec *command.Spec, args [][]byte, replyBytes int) {
 // logSizes adds a command to the large-request and large-reply logs if it reached their thresholds.
 // replyBytes is 0 if the reply is deferred.
 func logSizes(s *frontEnd, spec *command.Spec, args [][]byte, replyBytes int) {
-	shared := s.shared
+	stats := &s.shared.Stats
 	c := s.settings()
 	if size := requestBytes(args); reachesThreshold(size, c.LargeRequestBytes) {
-		shared.NoteLarge(s.conn, &shared.LargeRequests, c.LargeRequestsKept, metrics.SlowWords(spec, args), size)
+		stats.NoteLarge(s.conn, &stats.LargeRequests, c.LargeRequestsKept, metrics.SlowWords(spec, args), size)
 	}
 	if reachesThreshold(replyBytes, c.LargeReplyBytes) {
-		shared.NoteLarge(s.conn, &shared.LargeReplies, c.LargeRepliesKept, metrics.SlowWords(spec, args), replyBytes)
+		stats.NoteLarge(s.conn, &stats.LargeReplies, c.LargeRepliesKept, metrics.SlowWords(spec, args), replyBytes)
 	}
 }
 

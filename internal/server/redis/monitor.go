@@ -144,7 +144,7 @@ func (m *monitor) deliver() {
 	s := m.s
 	written := 0
 	switch {
-	case s.conn.Closing || s.monitor != m:
+	case s.conn.Closing() || s.monitor != m:
 	case !s.conn.Login.LoadUser().May(auth.Monitor):
 		stopMonitor(s)
 	default:

@@ -31,7 +31,7 @@ func monitoringHandlers() map[string]handler {
 // replicationRole returns "master", unless this node is part of a standby cluster. It then returns
 // replica, which is the word that the caller's reply uses for that role.
 func (s *Service) replicationRole(replica string) string {
-	if s.IsStandby() {
+	if s.process.IsStandby() {
 		return replica
 	}
 	return "master"
@@ -47,7 +47,7 @@ func handleRole(s *frontEnd, _ call) {
 
 // logOffset returns the value that ROLE and INFO report as the replication offset. It is the total
 // number of bytes appended to the log, so it grows with every write.
-func (s *Service) logOffset() int64 { return int64(s.Local.Stats().Log.RecordBytes) }
+func (s *Service) logOffset() int64 { return int64(s.process.Local.Stats().Log.RecordBytes) }
 
 // latencyEvent is the only event type that LATENCY reports. VegaDB has no separate latency monitor,
 // so the LATENCY subcommands report the entries of the slow log as events of this type.
@@ -57,8 +57,8 @@ func durationMs(c metrics.LoggedCommand) int64 { return int64(c.Seconds * 1000) 
 
 // latencies returns the slow commands since the last LATENCY RESET, oldest first.
 func (s *Service) latencies() []metrics.LoggedCommand {
-	since := s.SlowLog.LatencyResetID.Load()
-	all := slices.DeleteFunc(s.SlowLog.Commands(), func(c metrics.LoggedCommand) bool { return c.ID <= since })
+	since := s.stats.SlowLog.LatencyResetID.Load()
+	all := slices.DeleteFunc(s.stats.SlowLog.Commands(), func(c metrics.LoggedCommand) bool { return c.ID <= since })
 	slices.Reverse(all)
 	return all
 }
@@ -103,7 +103,7 @@ func handleLatencyReset(s *frontEnd, cmd call) {
 		s.out.Int(0)
 		return
 	}
-	s.shared.SlowLog.LatencyResetID.Store(all[len(all)-1].ID)
+	s.shared.Stats.SlowLog.LatencyResetID.Store(all[len(all)-1].ID)
 	s.out.Int(1)
 }
 
@@ -123,7 +123,7 @@ func handleLatencyDoctor(s *frontEnd, _ call) {
 func handleLatencyHistogram(s *frontEnd, cmd call) {
 	names := resp.Words(cmd.args[2:])
 	var all []stats.Command
-	for _, c := range s.shared.Stats().Commands {
+	for _, c := range s.shared.Stats.Snapshot().Commands {
 		// A subcommand such as "client|list" is also selected by its parent's name.
 		container, _, _ := strings.Cut(c.Name, "|")
 		matches := func(name string) bool {
@@ -159,7 +159,7 @@ func writeHistogram(w *resp.Writer, buckets []uint64) {
 }
 
 func replyMemoryStats(s *Service, w *resp.Writer, _ statelessCall) {
-	all := s.Local.Stats()
+	all := s.process.Local.Stats()
 	m := s.memoryUsage()
 	st := all.Memory
 	w.Pairs(
@@ -168,7 +168,7 @@ func replyMemoryStats(s *Service, w *resp.Writer, _ statelessCall) {
 		"startup.allocated", 0,
 		"replication.backlog", 0,
 		"clients.slaves", 0,
-		"clients.normal", s.Buffers.Used(),
+		"clients.normal", s.process.Buffers.Used(),
 		"cluster.links", 0,
 		"aof.buffer", 0,
 		"overhead.total", m.heap,
@@ -181,7 +181,7 @@ func replyMemoryStats(s *Service, w *resp.Writer, _ statelessCall) {
 }
 
 func replyMemoryDoctor(s *Service, w *resp.Writer, _ statelessCall) {
-	st := s.Local.Stats().Memory
+	st := s.process.Local.Stats().Memory
 	text := fmt.Sprintf("The data uses %d bytes", st.UsedBytes)
 	switch {
 	case st.LimitBytes == 0:

@@ -39,7 +39,7 @@ func (s *frontEnd) mayOverlap(spec *command.Spec, args [][]byte) bool {
 		return !isJob && sameKind && queue.Open < maxPendingReplies && !s.shared.LowOnBuffers() && s.onlyAwaitsBus()
 	// The remaining cases rely on the proxy to keep requests in order. Switched means that some
 	// requests are still pending on the previous backend, where the proxy cannot order them.
-	case s.conn.Backend != s.conn.Proxy, s.conn.Switched, queue.Open >= maxPendingReplies:
+	case s.conn.Backend != s.conn.Proxy, s.conn.Switched(), queue.Open >= maxPendingReplies:
 		return false
 	case isImmediate(spec):
 		return queue.QueuedBytes < session.PauseOutput
@@ -103,10 +103,10 @@ func (s *frontEnd) serveAhead(cmd call) {
 		s.out = &w.Buf
 		// The handler may change connection state, such as the selected database, that is cached in
 		// conn.Request.
-		s.conn.RequestReusable = false
+		s.conn.InvalidateRequest()
 		s.service.handlers[cmd.spec.ID](s, cmd)
 		s.out = out
-		w.Muted = s.conn.Muted // CLIENT REPLY ON unmutes its own reply
+		w.Muted = s.conn.Muted() // CLIENT REPLY ON unmutes its own reply
 	}
 	s.conn.MarkDone(w)
 }

@@ -32,7 +32,7 @@ const (
 // waitIfPaused postpones an admitted command if CLIENT PAUSE applies to it, or replies with an
 // error if the server is also shutting down. It returns false if the command may run now.
 func (s *frontEnd) waitIfPaused(spec *command.Spec, args [][]byte) bool {
-	active, all := s.shared.Pause.State()
+	active, all := s.shared.Connections.Pause.State()
 	// Discovery connections are on the Sentinel port, which serves no data.
 	if !active || spec.Has(command.NeverPaused) || s.conn.Discovery {
 		return false
@@ -101,12 +101,12 @@ func (s *Service) declaresNoWrites(ctx context.Context, c request.Command) bool 
 	case c.Spec.Has(command.ScriptByDigest):
 		source, _ := s.searchScript(ctx, c.Args[1])
 		return script.FlagsOf(source).NoWrites
-	case s.HasNode():
-		function, err := s.Engine.FindFunction(ctx, c.Args[1])
+	case s.process.HasNode():
+		function, err := s.process.Engine.FindFunction(ctx, c.Args[1])
 		return err == nil && function.Flags().NoWrites
 	}
 	var reply wire.Response // a router has no libraries, so query a node
-	err := s.Cluster.Forward(ctx, proxy.AnyPartition, commandRequest(2, resp.Args("function", "list")), &reply)
+	err := s.process.Cluster.Forward(ctx, proxy.AnyPartition, commandRequest(2, resp.Args("function", "list")), &reply)
 	return err == nil && hasNoWritesFlag(reply.Body, c.Args[1])
 }
 

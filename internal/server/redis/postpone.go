@@ -17,8 +17,7 @@ import (
 // postpone saves a copy of a command that cannot run yet, and pauses the session. The session later
 // calls RunPostponed to try again.
 func (s *frontEnd) postpone(args [][]byte) {
-	s.conn.Paused = true
-	s.conn.Postponed = true
+	s.conn.Postpone()
 	s.postponed.set(args)
 }
 
@@ -33,17 +32,17 @@ func (s *frontEnd) RunPostponed() bool {
 		return false
 	}
 	saved := &s.postponed
-	conn.Postponed = false
+	conn.EndPostponement()
 	args := saved.args
 	saved.args = nil // the command may be postponed again
 	conn.Meter.BeginBatch()
 	if s.awaitsReadBarrier {
 		s.awaitsReadBarrier = false
-		conn.Meter.Waited = time.Since(s.waitingSince)
+		conn.Meter.NoteBarrierWait(time.Since(s.waitingSince))
 	}
 	spec, err := s.shared.Commands.Resolve(args)
 	s.execute(spec, args, err)
-	if !conn.Postponed {
+	if !conn.Postponed() {
 		s.retrying = false
 		s.pausedScripts = scriptsUnchecked
 		s.conn.EndWaitForUnpause()
@@ -53,14 +52,14 @@ func (s *frontEnd) RunPostponed() bool {
 	}
 	conn.Meter.EndBatch()
 	s.publishActivity()
-	if !conn.Postponed && len(args) <= session.KeepArgs {
+	if !conn.Postponed() && len(args) <= session.KeepArgs {
 		clear(args) // the slices would keep the buffer alive
 		saved.args = args[:0]
 	}
-	if cap(saved.buf) > session.KeepBufferBytes && !conn.Postponed {
+	if cap(saved.buf) > session.KeepBufferBytes && !conn.Postponed() {
 		saved.buf = nil
 	}
-	return !conn.Paused && !conn.Closing
+	return !conn.Paused() && !conn.Closing()
 }
 
 // maxLookAhead is the maximum number of upcoming commands for which awaitReadBarriers requests read
@@ -74,12 +73,12 @@ const maxLookAhead = 256
 func (s *frontEnd) awaitReadBarriers(rest []byte) {
 	conn := s.conn
 	for i, more := 0, true; more && i < maxLookAhead && len(rest) > 0 && rest[0] == '*'; i++ { // see parseForPrefetch
-		args, size, err := s.parser.Next(rest, conn.Args[:0])
+		args, size, err := s.parser.Next(rest, conn.ArgSpace())
 		if err != nil || len(args) == 0 {
 			break
 		}
 		rest = rest[size:]
-		conn.Args = args
+		conn.SetArgs(args)
 		spec, err := s.shared.Commands.Resolve(args)
 		// Stop at the first command that is not a read of a key.
 		if err != nil || spec.Kind != command.KindRead || spec.FirstKey == 0 {

@@ -25,7 +25,7 @@ import (
 
 // loadScript executes SCRIPT LOAD in this process.
 func loadScript(s *Service, w *resp.Writer, args [][]byte) {
-	if loaded, err := s.Scripts.Load(string(args[2])); err != nil {
+	if loaded, err := s.process.Scripts.Load(string(args[2])); err != nil {
 		request.WriteError(w, request.ScriptError(err))
 	} else {
 		w.BulkString(loaded.Digest())
@@ -50,7 +50,7 @@ func (s *Service) loadEverywhere(ctx context.Context, w *resp.Writer, user *auth
 		w.Raw(attempt.Buf)
 		return
 	}
-	switch loaded, err := s.Scripts.Load(string(args[2])); {
+	switch loaded, err := s.process.Scripts.Load(string(args[2])); {
 	case err != nil:
 		request.WriteError(w, request.ScriptError(err))
 	case s.addPending(user, loaded.Digest(), args[2]):
@@ -68,16 +68,16 @@ func (s *Service) storeScript(ctx context.Context, w *resp.Writer, args [][]byte
 	defer cancel()
 	// A router caches the script too, because a node without a majority confirms a script that it
 	// only keeps in memory.
-	loaded, err := s.Scripts.Load(string(args[2]))
+	loaded, err := s.process.Scripts.Load(string(args[2]))
 	if err != nil {
 		request.WriteError(w, request.ScriptError(err))
 		return
 	}
-	if !s.HasNode() {
+	if !s.process.HasNode() {
 		s.delegate(storeCtx, w, args)
 		return
 	}
-	stored, err := s.Local.Scripts.Store(storeCtx, loaded.Digest(), bytes.Clone(args[2]))
+	stored, err := s.process.Local.Scripts.Store(storeCtx, loaded.Digest(), bytes.Clone(args[2]))
 	if err != nil {
 		proxy.WriteError(w, err)
 		return
@@ -97,7 +97,7 @@ func flushScripts(s *Service, w *resp.Writer, args [][]byte) {
 		w.Error(errFlushOption)
 		return
 	}
-	s.Scripts.Flush()
+	s.process.Scripts.Flush()
 	s.pending.remove(func(*pendingScript) bool { return true })
 	s.lookups.flushes.Add(1)
 	w.OK()
@@ -110,7 +110,7 @@ func flushEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]b
 		w.Error(errFlushOption)
 		return
 	}
-	if err := s.Local.Scripts.Flush(ctx); err != nil {
+	if err := s.process.Local.Scripts.Flush(ctx); err != nil {
 		proxy.WriteError(w, err)
 		return
 	}
@@ -120,7 +120,7 @@ func flushEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]b
 
 // findScriptsHere executes SCRIPT EXISTS or SCRIPT SHOW in this process.
 func findScriptsHere(s *Service, w *resp.Writer, args [][]byte) {
-	s.writeScripts(s.Ctx, w, args, s.localScript)
+	s.writeScripts(s.process.Ctx, w, args, s.localScript)
 }
 
 // findScriptsEverywhere executes SCRIPT EXISTS or SCRIPT SHOW for the cluster. A script exists if
@@ -132,7 +132,7 @@ func findScriptsEverywhere(ctx context.Context, s *Service, w *resp.Writer, args
 	}
 	var replies [][]byte
 	digests := args[2:]
-	if slices.ContainsFunc(digests, func(digest []byte) bool { return s.Scripts.Find(digest) == nil }) {
+	if slices.ContainsFunc(digests, func(digest []byte) bool { return s.process.Scripts.Find(digest) == nil }) {
 		replies, _ = s.sendToAll(ctx, 2, args, bestEffort)
 	}
 	elsewhere := map[string]bool{}
@@ -156,8 +156,8 @@ func findScriptsEverywhere(ctx context.Context, s *Service, w *resp.Writer, args
 func (s *Service) writeScripts(
 	ctx context.Context, w *resp.Writer, args [][]byte, find func(digest []byte) (source []byte, found bool),
 ) {
-	if s.HasNode() {
-		if err := s.Local.Scripts.Sync(ctx); err != nil {
+	if s.process.HasNode() {
+		if err := s.process.Local.Scripts.Sync(ctx); err != nil {
 			proxy.WriteError(w, err)
 			return
 		}
@@ -178,14 +178,14 @@ func (s *Service) writeScripts(
 // localScript looks up a script in this process's cache, its pending scripts, and its replica of
 // the stored scripts.
 func (s *Service) localScript(digest []byte) (source []byte, found bool) {
-	if cached := s.Scripts.Find(digest); cached != nil {
+	if cached := s.process.Scripts.Find(digest); cached != nil {
 		return []byte(cached.Source()), true
 	}
 	name := strings.ToLower(string(digest))
-	if source, found = s.pending.find(name, s.ScriptFlushes()); found || !s.HasNode() {
+	if source, found = s.pending.find(name, s.process.ScriptFlushes()); found || !s.process.HasNode() {
 		return source, found
 	}
-	return s.Local.Scripts.Source(name)
+	return s.process.Local.Scripts.Source(name)
 }
 
 // findTimeout limits the time spent searching other nodes for a script. It is short because other
@@ -203,17 +203,17 @@ const findTimeout = time.Second
 // commands in a pipeline share one search.
 func (s *Service) FindScript(ctx context.Context, digest []byte, arrived int64) (source []byte, found bool, err error) {
 	key := script.Digest(string(digest)) // hashed, because the argument may be arbitrarily long
-	if source, found = s.localScript(digest); found || !s.HasProxy() || s.lookups.timeOf(key) > arrived {
+	if source, found = s.localScript(digest); found || !s.process.HasProxy() || s.lookups.timeOf(key) > arrived {
 		return source, found, nil
 	}
-	began := s.NowMs()
+	began := s.process.NowMs()
 	syncCtx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
-	err = s.Local.Scripts.Sync(syncCtx)
+	err = s.process.Local.Scripts.Sync(syncCtx)
 	if err != nil {
 		// Return the error only if this node has heard from the meta group's leader recently and is
 		// otherwise usable.
-		if cluster := s.Local.Stats().Cluster; cluster.HearsMetaLeader && cluster.Detached == "" {
+		if cluster := s.process.Local.Stats().Cluster; cluster.HearsMetaLeader && cluster.Detached == "" {
 			return nil, false, err
 		}
 	}
@@ -227,17 +227,17 @@ func (s *Service) FindScript(ctx context.Context, digest []byte, arrived int64) 
 // searchScript looks up a script in this process, and then in all other processes.
 func (s *Service) searchScript(ctx context.Context, digest []byte) (source []byte, found bool) {
 	source, found = s.localScript(digest)
-	if found || !s.HasProxy() {
+	if found || !s.process.HasProxy() {
 		return source, found
 	}
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
-	flushes := s.ScriptFlushes()
+	flushes := s.process.ScriptFlushes()
 	replies, _ := s.sendToAll(ctx, 2, resp.Args("script", "show", string(digest)), bestEffort)
 	// A process that has the script replies with a bulk string, which begins with '$'. If a SCRIPT
 	// FLUSH ran during the search, that reply may be out of date and is ignored.
 	i := slices.IndexFunc(replies, func(reply []byte) bool { return reply[0] == '$' })
-	if i < 0 || s.ScriptFlushes() != flushes {
+	if i < 0 || s.process.ScriptFlushes() != flushes {
 		return s.localScript(digest) // it may have been loaded again in the meantime
 	}
 	return proxy.BulkText(replies[i]), true
@@ -247,10 +247,10 @@ func (s *Service) searchScript(ctx context.Context, digest []byte) (source []byt
 // this process.
 func killScript(function bool) func(*Service, *resp.Writer, [][]byte) {
 	return func(s *Service, w *resp.Writer, _ [][]byte) {
-		if s.Engine == nil {
+		if s.process.Engine == nil {
 			return // unreachable, since nodes do not send this command to routers
 		}
-		if err := s.Engine.KillScript(function); err != nil {
+		if err := s.process.Engine.KillScript(function); err != nil {
 			request.WriteError(w, err)
 			return
 		}

@@ -22,7 +22,7 @@ import (
 //
 // It is safe for concurrent use.
 type scriptLookups struct {
-	// flushes counts SCRIPT FLUSH commands. Unlike Shared.ScriptFlushes, it also counts them when
+	// flushes counts SCRIPT FLUSH commands. Unlike Process.ScriptFlushes, it also counts them when
 	// there is no cluster.
 	flushes atomic.Uint64
 
@@ -68,7 +68,7 @@ func (s *Service) lookupKey(spec *command.Spec, args [][]byte) string {
 	if !isScriptLookup(spec) || memoryOf(args) > maxLookupBytes {
 		return ""
 	}
-	return script.Digest(fmt.Sprintf("%d %d %s", s.ScriptFlushes()+s.lookups.flushes.Load(), spec.ID, args[2:]))
+	return script.Digest(fmt.Sprintf("%d %d %s", s.process.ScriptFlushes()+s.lookups.flushes.Load(), spec.ID, args[2:]))
 }
 
 // repeatsScriptLookup reports whether the command with the given lookupKey concerns only scripts

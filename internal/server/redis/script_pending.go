@@ -58,7 +58,7 @@ type pendingScripts struct {
 func (s *Service) addPending(user *auth.User, digest string, source []byte) bool {
 	p := &pendingScript{digest: digest, user: user}
 	p.Source = bytes.Clone(source)
-	p.Flushes = s.ScriptFlushes()
+	p.Flushes = s.process.ScriptFlushes()
 	q := &s.pending
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -70,7 +70,7 @@ func (s *Service) addPending(user *auth.User, digest string, source []byte) bool
 	q.bytes += p.size()
 	if !q.storing {
 		q.storing = true
-		s.Background.Go(s.storePending)
+		s.process.Background.Go(s.storePending)
 	}
 	return true
 }
@@ -119,7 +119,7 @@ func (s *Service) storePending() {
 	for p := s.pending.next(); p != nil; p = s.pending.next() {
 		if s.settle(p) {
 			s.pending.remove(func(other *pendingScript) bool { return other == p })
-		} else if !timeutil.Sleep(s.Ctx, storePendingEvery) {
+		} else if !timeutil.Sleep(s.process.Ctx, storePendingEvery) {
 			return
 		}
 	}
@@ -130,24 +130,24 @@ func (s *Service) settle(p *pendingScript) bool {
 	switch {
 	case s.inOutage(): // the users may be out of date too
 		return false
-	case p.Flushes != s.ScriptFlushes(), !s.mayLoadScripts(p.user):
+	case p.Flushes != s.process.ScriptFlushes(), !s.mayLoadScripts(p.user):
 		return true
-	case s.HasNode():
-		return s.storeLate(s.Ctx, p.user, &p.PendingScript) == nil
+	case s.process.HasNode():
+		return s.storeLate(s.process.Ctx, p.user, &p.PendingScript) == nil
 	}
-	ctx, cancel := context.WithTimeout(s.Ctx, broadcastTimeout)
+	ctx, cancel := context.WithTimeout(s.process.Ctx, broadcastTimeout)
 	defer cancel()
 	body, _ := json.Marshal(wire.RouterPoll{Script: &p.PendingScript}) // cannot fail for this type
 	var reply wire.Response
-	err := s.Cluster.Forward(ctx, proxy.AnyPartition, &wire.Request{Op: wire.OpRouter, Body: body}, &reply)
+	err := s.process.Cluster.Forward(ctx, proxy.AnyPartition, &wire.Request{Op: wire.OpRouter, Body: body}, &reply)
 	return err == nil && reply.Status == wire.OK
 }
 
 // mayLoadScripts reports whether a user still exists and may run SCRIPT LOAD.
 func (s *Service) mayLoadScripts(user *auth.User) bool {
 	args := resp.Args("script", "load", "")
-	spec, _ := s.Commands.Resolve(args) // the command exists
-	user = s.Users.Current(user)
+	spec, _ := s.process.Commands.Resolve(args) // the command exists
+	user = s.process.Users.Current(user)
 	return user != nil && user.Authorize(spec, args, 0) == nil
 }
 
@@ -155,16 +155,16 @@ func (s *Service) mayLoadScripts(user *auth.User) bool {
 // may not load scripts. If the cluster does not store such a script, this node caches it instead.
 // An error means that the caller should try again.
 func (s *Service) storeLate(ctx context.Context, user *auth.User, p *wire.PendingScript) error {
-	if s.Starting() {
+	if s.process.Starting() {
 		return auth.ErrLoading
 	}
 	if !s.mayLoadScripts(user) {
 		return nil
 	}
 	source := string(p.Source)
-	storable, err := s.Local.Scripts.StoreLate(ctx, script.Digest(source), p.Source, p.Flushes)
-	if err == nil && !storable && p.Flushes == s.ScriptFlushes() {
-		_, _ = s.Scripts.Load(source) // a client recovers from NOSCRIPT, as it does after an eviction
+	storable, err := s.process.Local.Scripts.StoreLate(ctx, script.Digest(source), p.Source, p.Flushes)
+	if err == nil && !storable && p.Flushes == s.process.ScriptFlushes() {
+		_, _ = s.process.Scripts.Load(source) // a client recovers from NOSCRIPT, as it does after an eviction
 	}
 	return err
 }

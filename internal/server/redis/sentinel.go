@@ -81,7 +81,7 @@ func forKnownMaster(h handler) handler {
 
 // sentinelNames returns the master names under which clients can discover this server.
 func (s *Service) sentinelNames() []string {
-	return strings.FieldsFunc(s.Live.Current().SentinelNames, func(r rune) bool { return r == ',' || r == ' ' })
+	return strings.FieldsFunc(s.process.Live.Current().SentinelNames, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
 // A sentinelView is the cluster as it is presented to one Sentinel client.
@@ -107,7 +107,7 @@ func sentinelViewOf(s *frontEnd) sentinelView {
 	}
 	// Name no master if it is shutting down (Resigning), or if this node is isolated and its view
 	// may be stale.
-	if v.Master.Addr != "" && !v.Resigning && !s.service.Isolated() {
+	if v.Master.Addr != "" && !v.Resigning && !s.service.process.Isolated() {
 		v.names = s.service.sentinelNames()
 	}
 	for _, n := range v.Nodes {
@@ -151,7 +151,7 @@ func masterQueryHandler(write func(w *resp.Writer, v sentinelView, name string))
 		s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
 			ctx, cancel := context.WithTimeout(ctx, successorTimeout)
 			defer cancel()
-			for v.Resigning && !s.shared.Draining() && timeutil.Sleep(ctx, 20*time.Millisecond) {
+			for v.Resigning && !s.shared.Connections.Draining() && timeutil.Sleep(ctx, 20*time.Millisecond) {
 				v = sentinelViewOf(s)
 			}
 			write(w, v, name)
@@ -212,7 +212,7 @@ func replicasOf(v *nodeapi.SentinelView) []nodeapi.SentinelNode {
 
 func handleSentinelReplicas(s *frontEnd, _ call) {
 	v := sentinelViewOf(s)
-	if v.Master.Addr == "" || s.service.Isolated() {
+	if v.Master.Addr == "" || s.service.process.Isolated() {
 		s.out.Error(errNoMaster)
 		return
 	}
@@ -246,7 +246,7 @@ func handleCheckQuorum(s *frontEnd, _ call) {
 	self, _ := s.shared.Identity()
 	// This node counts itself.
 	usable := 1
-	isolated := s.service.Isolated() // if so, the other nodes' states are stale
+	isolated := s.service.process.Isolated() // if so, the other nodes' states are stale
 	for _, n := range nodes {
 		usable += boolToInt(n.ID != self && !n.Down && !isolated)
 	}

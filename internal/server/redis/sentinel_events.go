@@ -22,9 +22,9 @@ func (s *Service) PublishSentinelEvents() {
 	defer ticker.Stop()
 	for {
 		select {
-		case <-s.Ctx.Done():
+		case <-s.process.Ctx.Done():
 			return
-		case <-s.Sentinel.Changed():
+		case <-s.process.Sentinel.Changed():
 		case <-ticker.C:
 		}
 		s.refreshSentinelView()
@@ -36,15 +36,15 @@ func (s *Service) PublishSentinelEvents() {
 // client that was given a master's address is always notified when that node is replaced, even if
 // it was the master only briefly.
 func (s *Service) refreshSentinelView() *nodeapi.SentinelView {
-	if s.Sentinel == nil {
+	if s.process.Sentinel == nil {
 		return nil
 	}
 	s.announcedMu.Lock()
 	defer s.announcedMu.Unlock()
-	view := s.Sentinel.View()
+	view := s.process.Sentinel.View()
 	// A node that cannot reach the rest of the cluster may have a stale view, so it publishes
 	// nothing.
-	if view == nil || s.Isolated() {
+	if view == nil || s.process.Isolated() {
 		return view
 	}
 	if view.Master.Addr == "" {
@@ -100,8 +100,8 @@ func (s *Service) publishChanges(name string, prev, next *nodeapi.SentinelView) 
 // port, which is the listener that acts as a Sentinel and requires no password.
 func (s *Service) publishEvent(channel, format string, args ...any) {
 	message := fmt.Appendf(nil, format, args...)
-	s.Hub.Publish(pubsub.Channel, []byte(channel), message, 0)
-	s.DiscoveryHub.Publish(pubsub.Channel, []byte(channel), message, 0)
+	s.messaging.Hub.Publish(pubsub.Channel, []byte(channel), message, 0)
+	s.messaging.DiscoveryHub.Publish(pubsub.Channel, []byte(channel), message, 0)
 }
 
 // hostAndPort formats an address as "host port".

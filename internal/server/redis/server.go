@@ -24,10 +24,10 @@ type saver interface {
 }
 
 func (s *Service) saver() saver {
-	if s.DumpFile.InUse() {
-		return s.DumpFile
+	if s.process.DumpFile.InUse() {
+		return s.process.DumpFile
 	}
-	return s.Local.Snapshots
+	return s.process.Local.Snapshots
 }
 
 // lastSaveUnix returns the Unix time at which the last save completed, or the server's start time
@@ -36,7 +36,7 @@ func (s *Service) lastSaveUnix() int64 {
 	if at := s.saver().Status().LastOK; !at.IsZero() {
 		return at.Unix()
 	}
-	return s.Counters.StartedAt.Unix()
+	return s.stats.Counters.StartedAt.Unix()
 }
 
 // handleSave executes SAVE. Unlike in Redis, only this connection waits, because s.async runs the
@@ -83,20 +83,20 @@ func handleBGSave(s *frontEnd, cmd call) {
 
 // startSave starts a save in the background. If schedule is true, it may follow a running snapshot.
 func (s *Service) startSave(ctx context.Context, schedule bool) error {
-	switch err := s.DumpFile.Check(ctx); {
+	switch err := s.process.DumpFile.Check(ctx); {
 	case err != nil:
 		return err
-	case s.DumpFile.InUse():
-		return s.DumpFile.Start()
-	case !schedule && s.Local.Snapshots.Status().Running:
+	case s.process.DumpFile.InUse():
+		return s.process.DumpFile.Start()
+	case !schedule && s.process.Local.Snapshots.Status().Running:
 		return dumpfile.ErrBusy
 	}
-	_, err := s.Local.Snapshots.Start()
+	_, err := s.process.Local.Snapshots.Start()
 	return err
 }
 
 // uptime returns how long the server has been running.
-func (s *Service) uptime() time.Duration { return s.Clock().Sub(s.Counters.StartedAt) }
+func (s *Service) uptime() time.Duration { return s.process.Clock().Sub(s.stats.Counters.StartedAt) }
 
 // writeTime writes the reply to TIME.
 func writeTime(w *resp.Writer, now time.Time) {

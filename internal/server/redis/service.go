@@ -14,14 +14,19 @@ import (
 )
 
 // A Service holds the state that all of a server's RESP connections share, in addition to the
-// protocol-independent session.Shared. It is safe for concurrent use.
+// protocol-independent parts from package session. It is safe for concurrent use.
 //
 // Most of it is dispatch tables for the commands that do not access keys. A handler executes a
 // command for a particular connection, such as CLIENT SETNAME. A stateless function executes a
 // command that needs no connection, such as PING, and can therefore also be called from a script. A
 // broadcast is a command that is sent to every server in the cluster, such as CLIENT KILL.
 type Service struct {
-	*session.Shared
+	process     *session.Process
+	stats       *session.Stats
+	connections *session.Connections
+	messaging   *session.Messaging
+	access      *session.Access
+	admin       *session.Admin
 
 	handlers   []handler // indexed by Spec.ID
 	stateless  []statelessFunc
@@ -57,7 +62,11 @@ type Service struct {
 // NewService returns the RESP service for a server. It panics if a command in the command table has
 // no handler.
 func NewService(shared *session.Shared) *Service {
-	s := &Service{Shared: shared, stateless: newStatelessFuncs(shared.Commands), broadcasts: broadcastCommands()}
+	s := &Service{
+		process: &shared.Process, stats: &shared.Stats, connections: &shared.Connections,
+		messaging: &shared.Messaging, access: &shared.Access, admin: &shared.Admin,
+		stateless: newStatelessFuncs(shared.Commands), broadcasts: broadcastCommands(),
+	}
 	s.sender.service = s
 	s.routers.byName = map[string]*routerState{}
 	s.handlers = newHandlers(shared.Commands, s.stateless, shared.HasNode())
@@ -69,8 +78,8 @@ func NewService(shared *session.Shared) *Service {
 // NewFrontEnd returns the front end for a new connection, which parses its RESP commands and
 // encodes the replies.
 func (s *Service) NewFrontEnd(conn *session.Session) session.FrontEnd {
-	front := &frontEnd{conn: conn, out: &conn.Out, shared: s.Shared, service: s}
-	front.Limit = s.Databases
+	front := &frontEnd{conn: conn, out: &conn.Out, shared: conn.Shared, service: s}
+	front.Limit = s.process.Databases
 	front.setParserLimits()
 	return front
 }

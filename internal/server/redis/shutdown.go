@@ -65,13 +65,13 @@ func (s *Service) checkShutdown(options map[string]bool) *resp.Error {
 		return request.ErrSyntax
 	case options["abort"]:
 		return resp.Err("No shutdown in progress.")
-	case options["failover"] && !s.HasProxy():
+	case options["failover"] && !s.process.HasProxy():
 		return resp.Err("SHUTDOWN FAILOVER is only supported in cluster mode.")
-	case s.Shutdown == nil:
+	case s.process.Shutdown == nil:
 		return resp.Err("this server is embedded in another program, and only that program can stop it")
 	case options["safe"] && !options["force"]:
-		t, _ := s.Local.Topology()
-		self, _ := s.Identity()
+		t, _ := s.process.Local.Topology()
+		self, _ := s.process.Identity()
 		if n := partitionsNeeding(t, self); n > 0 && len(t.Nodes) > 1 {
 			return resp.Errf(
 				"Errors trying to SHUTDOWN: %d partitions would have no majority without this node", n)

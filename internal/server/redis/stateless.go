@@ -42,16 +42,16 @@ func newStatelessFuncs(table *command.Table) []statelessFunc {
 		// without querying other nodes.
 		"wait": func(_ *Service, w *resp.Writer, _ statelessCall) { w.Int(0) },
 		"waitaof": func(s *Service, w *resp.Writer, _ statelessCall) {
-			t, _ := s.Local.Topology()
+			t, _ := s.process.Local.Topology()
 			// The first number is the count of local copies on disk. It is known to be 1 only on a
 			// single node that syncs every write.
-			w.List(boolToInt(s.Durability == wire.DurabilityAlways && len(t.Nodes) <= 1), 0)
+			w.List(boolToInt(s.process.Durability == wire.DurabilityAlways && len(t.Nodes) <= 1), 0)
 		},
 		"info": func(s *Service, w *resp.Writer, q statelessCall) {
 			writeInfo(w, q.Args, infoView{Service: s, asCluster: q.redisCluster}, infoSections(s))
 		},
 		"lolwut": func(s *Service, w *resp.Writer, _ statelessCall) {
-			w.BulkString("VegaDB ver. " + s.Version + "\n")
+			w.BulkString("VegaDB ver. " + s.process.Version + "\n")
 		},
 		"memory|stats":  replyMemoryStats,
 		"memory|doctor": replyMemoryDoctor,
@@ -63,7 +63,7 @@ func newStatelessFuncs(table *command.Table) []statelessFunc {
 	// Broadcast commands are sent to every node, so they need no connection state either.
 	for name := range broadcastCommands() {
 		byName[name] = func(s *Service, w *resp.Writer, q statelessCall) {
-			s.Broadcast(s.Ctx, w, q.user, q.Spec, q.Args, s.HasProxy())
+			s.Broadcast(s.process.Ctx, w, q.user, q.Spec, q.Args, s.process.HasProxy())
 		}
 	}
 	funcs := make([]statelessFunc, table.MaxID()+1)
@@ -99,5 +99,5 @@ func handleStateless(s *frontEnd, cmd call) {
 
 // replyCommand is the statelessFunc for COMMAND and its subcommands.
 func replyCommand(s *Service, w *resp.Writer, q statelessCall) {
-	builtin.WriteCommand(s.Commands, w, q.Args)
+	builtin.WriteCommand(s.process.Commands, w, q.Args)
 }

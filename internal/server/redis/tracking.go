@@ -59,7 +59,7 @@ func handleTracking(s *frontEnd, cmd call) {
 // connections are never eligible, because invalidations would corrupt their framing.
 func (s *frontEnd) redirectTarget(id uint64) *pubsub.Client {
 	user := s.conn.Login.User
-	for _, conn := range s.shared.Sessions.Open() {
+	for _, conn := range s.shared.Connections.Open() {
 		front := frontEndOf(conn)
 		if conn.ID != id || front == nil || conn.Discovery {
 			continue
@@ -92,14 +92,14 @@ func (s *frontEnd) serveTracked(spec *command.Spec, args [][]byte) {
 	nonePending := !s.hasPending()
 	s.serveNow(spec, args)
 	// CLIENT CACHING applies only to the next command or transaction.
-	if !s.conn.Postponed && !s.transaction.open && spec.Tag != command.TagClientCaching {
+	if !s.conn.Postponed() && !s.transaction.open && spec.Tag != command.TagClientCaching {
 		tracker.ResetChoice()
 	}
 	switch {
 	case s.tracked == nil: // the command's pending reply now owns the request
 	// If the reply is already in the output, write the invalidations around it. Otherwise (the
 	// default case), they are queued and sent later.
-	case nonePending && !s.conn.Muted && !s.conn.Postponed:
+	case nonePending && !s.conn.Muted() && !s.conn.Postponed():
 		s.tracked.Finish(s.out, start)
 	default:
 		s.tracked.Finish(nil, 0)

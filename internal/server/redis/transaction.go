@@ -188,11 +188,11 @@ func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 func (s *frontEnd) admitQueued(spec *command.Spec, args [][]byte) error {
 	conn := s.conn
 	r := &conn.Request
-	if !conn.RequestReusable {
-		s.newRequest(request.Single).Commands = conn.Command[:]
-		conn.RequestReusable = true
+	if !conn.RequestReusable() {
+		s.newRequest(request.Single)
+		conn.ReuseRequest()
 	}
-	conn.Command[0] = request.Command{Spec: spec, Args: args}
+	*conn.Command() = request.Command{Spec: spec, Args: args}
 	r.Form = request.Queued
 	err := conn.Admit(r, false)
 	r.Form = request.Single
@@ -317,11 +317,11 @@ func submitExec(s *frontEnd, spec *command.Spec, args [][]byte, finish func(star
 	s.transaction.reset() // reset first, because finish may execute commands
 	s.submit(spec, args, finish)
 	switch {
-	case s.conn.Postponed: // EXEC will be retried
+	case s.conn.Postponed(): // EXEC will be retried
 		s.transaction = queued
 		return
 	case s.hasPending() && queued.stateful:
-		s.conn.Barrier = true // cleared by finishExec, which runs the remaining commands
+		s.conn.RaiseBarrier() // cleared by finishExec, which runs the remaining commands
 	// Only the proxy keeps later commands in order with a pending transaction, so with the engine
 	// they must wait here.
 	case s.hasPending() && s.conn.Backend != s.conn.Proxy:

@@ -35,10 +35,10 @@ func finishExec(s *frontEnd, t *transaction, inFrontEnd []bool, start int) {
 	if inFrontEnd == nil {
 		return
 	}
-	// If the transaction uses the connection's state, later commands were held back by conn.Barrier
+	// If the transaction uses the connection's state, later commands were held back by the barrier
 	// and may now continue. Otherwise, they may already have run.
 	if t.stateful {
-		s.conn.Barrier = false
+		s.conn.LowerBarrier()
 	} else {
 		defer s.selectDatabase(s.Database) // later pipelined commands may have changed the database
 	}
@@ -91,7 +91,7 @@ func (e *execReply) proceed(start int) {
 }
 
 // await suspends the EXEC reply until w is done, and then resumes with proceed. This is needed for
-// asynchronous commands, such as CLIENT LIST in a cluster. During the wait, conn.Barrier holds back
+// asynchronous commands, such as CLIENT LIST in a cluster. During the wait, the barrier holds back
 // the connection's later commands, and a nonzero s.programs holds back its Pub/Sub messages.
 func (e *execReply) await(w *session.PendingReply, start int) {
 	s := e.s
@@ -99,12 +99,12 @@ func (e *execReply) await(w *session.PendingReply, start int) {
 	s.out.Truncate(start)
 	w.Charge(len(e.prefix))
 	s.execContinues = w
-	s.conn.Barrier = true
+	s.conn.RaiseBarrier()
 	s.programs++
 	finishCommand := noteOf(w).finish
 	noteOf(w).finish = func(start int) {
 		s.execContinues = nil
-		s.conn.Barrier = false
+		s.conn.LowerBarrier()
 		s.programs--
 		if finishCommand != nil {
 			finishCommand(start)
@@ -125,7 +125,7 @@ func (e *execReply) execute(c request.Command) {
 	}
 	start := len(s.out.Buf)
 	s.conn.Login.Audit(c.Spec, c.Args)
-	s.conn.RequestReusable = false // the handler may change state that the Request has copied
+	s.conn.InvalidateRequest() // the handler may change state that the Request has copied
 	last := s.conn.Queue.Tail
 	s.withinExec = true
 	s.service.handlers[c.Spec.ID](s, call{c.Spec, c.Args})

@@ -67,7 +67,7 @@ func handleWatch(s *frontEnd, cmd call) {
 	s.tracked = nil // WATCH does not count as reading the keys
 	s.submit(cmd.spec, cmd.args, func(start int) { finishWatch(s, keys, slots, start) })
 	s.tracked = tracked
-	if s.conn.Queue.Tail != nil && !s.conn.Postponed {
+	if s.conn.Queue.Tail != nil && !s.conn.Postponed() {
 		s.stopUntil(s.conn.Queue.Tail, nil)
 	}
 }

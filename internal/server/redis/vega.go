@@ -126,7 +126,7 @@ func handleVegaTrace(s *frontEnd, cmd call) {
 		}
 	}
 	s.conn.Meter.EndBatch() // earlier commands belong to the old trace
-	s.conn.Meter.Parent = parent
+	s.conn.Meter.SetParent(parent)
 	s.conn.Meter.BeginBatch()
 	s.out.OK()
 }

@@ -125,12 +125,12 @@ func (s *frontEnd) awaitCopies(cmd call, w *copyWait) {
 	w.cancel = cancel
 	s.copyWait.Store(w)
 	s.signalMissedEvents()
-	s.shared.BlockedClients.Add(1)
+	s.shared.Stats.BlockedClients.Add(1)
 	reply := s.async(cmd.spec, func(_ context.Context, out *resp.Writer) error {
 		s.service.pollCopies(ctx, w)
 		cancel()
 		s.copyWait.Store(nil)
-		s.shared.BlockedClients.Add(-1)
+		s.shared.Stats.BlockedClients.Add(-1)
 		switch {
 		case w.interruptedBy(eventUnblocked):
 			return errUnblocked
@@ -145,7 +145,11 @@ func (s *frontEnd) awaitCopies(cmd call, w *copyWait) {
 			out.Int(w.got.replicas)
 		}
 		return nil
-	}, func() { s.conn.Closing = s.conn.Closing || w.interruptedBy(eventHungUp) })
+	}, func() {
+		if w.interruptedBy(eventHungUp) {
+			s.conn.CloseAfterReplies()
+		}
+	})
 	reply.SlowOnPurpose = true
 }
 
@@ -158,7 +162,7 @@ const firstRoundTimeout = 100 * time.Millisecond
 // timeout, to give slow nodes more time.
 func (s *Service) pollCopies(ctx context.Context, w *copyWait) {
 	body := (&wire.AdminRequest{Op: wire.AdminConfirm, Slots: uint64(w.slots), Sync: w.sync}).Append(nil)
-	parent := s.Ctx
+	parent := s.process.Ctx
 	for limit := firstRoundTimeout; ; limit = min(2*limit, wire.ConfirmTimeout) {
 		round, cancel := context.WithTimeout(parent, limit)
 		got := countCopies(s.queryAllNodes(round, body), w.slots)
@@ -175,11 +179,11 @@ func (s *Service) pollCopies(ctx context.Context, w *copyWait) {
 // queryAllNodes sends an administrative request to all nodes and returns their replies. Errors are
 // ignored, because a node that fails has simply confirmed nothing.
 func (s *Service) queryAllNodes(ctx context.Context, body []byte) [][]byte {
-	if !s.HasProxy() {
-		reply, _ := s.Local.Admin.Execute(ctx, body)
+	if !s.process.HasProxy() {
+		reply, _ := s.process.Local.Admin.Execute(ctx, body)
 		return [][]byte{reply}
 	}
-	replies, _ := s.Cluster.ForwardToAll(ctx, &wire.Request{Op: wire.OpAdmin, Body: body})
+	replies, _ := s.process.Cluster.ForwardToAll(ctx, &wire.Request{Op: wire.OpAdmin, Body: body})
 	return replies
 }
 

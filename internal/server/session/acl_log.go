@@ -41,7 +41,7 @@ const (
 // NoteDenial records in the ACL log that the user was not permitted to run a command. It is safe
 // for concurrent use.
 func (l *Login) NoteDenial(d *auth.Denial, context string) {
-	l.session.Shared.ACLLog.Denied[d.Reason].Add(1)
+	l.session.Shared.Access.ACLLog.Denied[d.Reason].Add(1)
 	l.addToACLLog(ACLLogEntry{Reason: d.Reason.String(), Context: context, Object: d.Object, User: d.User})
 }
 
@@ -52,7 +52,7 @@ func (l *Login) addToACLLog(r ACLLogEntry) {
 	r.User = strings.Clone(r.User[:min(len(r.User), AuditBytes)])
 	r.Client = s.DescribeClient(l.session)
 	r.Latest = s.NowMs()
-	s.ACLLog.add(r, s.Live.Current().ACLLogMaxLen)
+	s.Access.ACLLog.add(r, s.Live.Current().ACLLogMaxLen)
 }
 
 // add inserts r at the front of the log, merging it with a recent identical entry if there is one,

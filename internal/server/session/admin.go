@@ -9,72 +9,78 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file executes administrative requests, such as draining a node, splitting a partition or
+// Admin executes administrative requests, such as draining a node, splitting a partition or
 // replacing the ACL users. Most are passed to the local node. Three are handled here because they
 // depend on who is asking: listing slow requests, listing the busiest clients, and listing or
 // replacing users. The users are exchanged as a document, which is the text form of all accounts and
-// their rules.
+// their rules. Admin is safe for concurrent use.
+type Admin struct {
+	process     *Process
+	connections *Connections
+	access      *Access
+	stats       *Stats
+}
 
-// Admin executes an encoded wire.AdminRequest and returns the reply as JSON. A router, which has no
+// Execute executes an encoded wire.AdminRequest and returns the reply as JSON. A router, which has no
 // node of its own, forwards the request to the cluster. The caller must have checked that user is
 // permitted to perform the operation.
-func (s *Shared) Admin(ctx context.Context, user *auth.User, body []byte) ([]byte, error) {
+func (ad *Admin) Execute(ctx context.Context, user *auth.User, body []byte) ([]byte, error) {
 	var r wire.AdminRequest
 	if err := r.Decode(body); err != nil {
 		return nil, err
 	}
 	if r.Op == wire.AdminSlow {
-		reply, err := s.SlowRequests(ctx, user)
+		reply, err := ad.SlowRequests(ctx, user)
 		if err != nil {
 			return nil, err
 		}
 		return json.Marshal(reply)
 	}
 	if r.Op == wire.AdminTop {
-		reply, err := s.Top(ctx, user)
+		reply, err := ad.Top(ctx, user)
 		if err != nil {
 			return nil, err
 		}
 		return json.Marshal(reply)
 	}
-	if !s.HasNode() {
-		return s.Cluster.Admin(ctx, r)
+	if !ad.process.HasNode() {
+		return ad.process.Cluster.Admin(ctx, r)
 	}
-	// Connections reject requests while the node is loading its data, but the console calls Admin
+	// Connections reject requests while the node is loading its data, but the console calls Execute
 	// without a connection.
-	if !s.Local.Ready() {
+	if !ad.process.Local.Ready() {
 		return nil, ErrNativeLoading
 	}
 	if r.Op != wire.AdminUsers {
-		return s.Local.Admin.Execute(ctx, body)
+		return ad.process.Local.Admin.Execute(ctx, body)
 	}
-	reply, err := adminUsers(ctx, s.UserManager, user, &r)
+	reply, err := adminUsers(ctx, ad.process.UserManager, user, &r)
 	if _, hasStatus := errors.AsType[*wire.Error](err); err != nil && !hasStatus {
 		err = wire.NewError(wire.InvalidArgument, err.Error())
 	}
 	if err != nil {
-		return nil, s.UnlessRemoved(err)
+		return nil, ad.process.UnlessRemoved(err)
 	}
 	// The request replaced the users, so wait for the other servers to confirm the change.
 	if r.Document != "" {
-		reply.Unconfirmed, reply.Stopped = s.ConfirmUsers()
+		reply.Unconfirmed, reply.Stopped = ad.access.ConfirmUsers()
 	}
 	return json.Marshal(reply)
 }
 
 // SlowRequests returns the slow requests from all nodes, with the details that user may not see
 // removed.
-func (s *Shared) SlowRequests(ctx context.Context, user *auth.User) (all wire.SlowRequests, err error) {
+func (ad *Admin) SlowRequests(ctx context.Context, user *auth.User) (all wire.SlowRequests, err error) {
 	switch {
 	case !user.May(auth.SlowLog):
 		return all, wire.NewError(wire.PermissionDenied, "viewing slow requests requires permission to "+
 			"run SLOWLOG GET")
-	case s.CollectSlow != nil:
-		all = s.CollectSlow(ctx)
-	case s.Cluster == nil:
+	case ad.process.CollectSlow != nil:
+		all = ad.process.CollectSlow(ctx)
+	case ad.process.Cluster == nil:
 		return all, wire.ErrAdminOp
 	default:
-		body, err := s.Cluster.Admin(ctx, wire.AdminRequest{Op: wire.AdminSlow})
+		body, err := ad.process.Cluster.Admin(ctx, wire.AdminRequest{Op: wire.AdminSlow})
 		if err == nil {
 			err = json.Unmarshal(body, &all)
 		}

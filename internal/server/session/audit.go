@@ -53,7 +53,7 @@ func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 	}
 	shared.Logger.Info(auditMessage, attrs...)
 	user, remote = l.author(claimed)
-	shared.Audited.Add(metrics.Event{
+	shared.Access.Audited.Add(metrics.Event{
 		At: shared.NowMs(), Kind: "command", Text: name, Subject: subject, User: user, Remote: remote,
 	})
 }

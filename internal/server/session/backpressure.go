@@ -136,7 +136,9 @@ func (s *Session) enqueueForBuffers(w bufferWaiter) {
 }
 
 // hasLeft reports whether the client has hung up or the server is closing the connection.
-func (s *Session) hasLeft() bool { return s.Closed() || s.State.HungUp.Load() || s.Shared.Draining() }
+func (s *Session) hasLeft() bool {
+	return s.Closed() || s.State.HungUp.Load() || s.Shared.Connections.Draining()
+}
 
 func (c backendClient) ReplyMustWait(bytes int) bool {
 	mustWait := c.s.Shared.ReplyMustWait(bytes)
@@ -278,7 +280,7 @@ func (s *Shared) closeStalledReaders(now int64) {
 		bytes   int64
 	}
 	var stalled []reader
-	for _, ses := range s.Sessions.Open() {
+	for _, ses := range s.Connections.Open() {
 		since := ses.Status.OutSince.Load()
 		// Never close a connection from another node or a router, because it carries the replies
 		// for many clients.
@@ -288,7 +290,7 @@ func (s *Shared) closeStalledReaders(now int64) {
 		case isLow && ses.Messages.Queued.Load() > budget.Small:
 			// Subscribers share each message, so its memory is freed only when all the stalled
 			// subscribers have been closed.
-			s.Disconnect(ses, metrics.ClosedBufferLimit,
+			s.Connections.Disconnect(ses, metrics.ClosedBufferLimit,
 				"the client stopped reading its messages, and the memory is needed for other clients")
 		default:
 			stalled = append(stalled, reader{ses, ses.Account.Held()})
@@ -299,7 +301,7 @@ func (s *Shared) closeStalledReaders(now int64) {
 		if shortfall <= 0 {
 			return
 		}
-		s.Disconnect(r.session, metrics.ClosedBufferLimit,
+		s.Connections.Disconnect(r.session, metrics.ClosedBufferLimit,
 			"the client stopped reading its replies, and the memory is needed for other clients")
 		shortfall -= r.bytes
 	}

@@ -15,7 +15,7 @@ import (
 func TestAwaitBuffers_PromisesMemoryOnlyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit, replyBytes, waiters = 8 << 20, 2 << 20, 20
-		s := &Session{Shared: &Shared{Buffers: budget.New(func() int64 { return limit })}}
+		s := &Session{Shared: &Shared{Process: Process{Buffers: budget.New(func() int64 { return limit })}}}
 		s.Account.Open(s.Shared.Buffers)
 		var unread int
 		s.ChargeOutput(&unread, limit)

@@ -102,7 +102,7 @@ func (s *Shared) TakeBuffers(account *budget.Account, n int) error {
 func (s *Shared) evictAbove(threshold, shortfall int64) bool {
 	maxHeld := max(threshold, budget.Small)
 	var largest *Session
-	for _, ses := range s.Sessions.Open() {
+	for _, ses := range s.Connections.Open() {
 		// Connections that are already closing or evicted will free their memory soon, so they
 		// reduce the shortfall.
 		switch held := ses.Account.Held() - ses.replyBytes.Load(); {
@@ -146,7 +146,7 @@ func (s *Shared) evictAbove(threshold, shortfall int64) bool {
 // to the executed ones have been sent. It is safe for concurrent use.
 func (s *Session) evict(held int64) {
 	closeWithError := s.NewSignal(func() {
-		if s.Closing || s.Closed() {
+		if s.closing || s.Closed() {
 			return
 		}
 		s.Fail(metrics.ClosedBufferLimit, fmt.Errorf("%s: %d bytes", request.ErrEvicted.Text, held))

@@ -2,8 +2,9 @@
 // limits, authentication, reply ordering and the choice of a backend. It sits between the network
 // code in package netloop and the backends that execute requests.
 //
-// A Session represents one connection, and Shared holds the state that all of a server's sessions
-// share. A session does no I/O and no parsing. It relies on three collaborators:
+// A Session represents one connection. What a server's sessions have in common is divided into
+// Process, Stats, Connections, Messaging, Access and Admin, which Shared wires together. A session
+// does no I/O and no parsing. It relies on three collaborators:
 //
 //   - The driver, from package netloop, owns the socket. It passes received bytes to the session
 //     and collects the replies (driver.go).

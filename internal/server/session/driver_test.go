@@ -20,7 +20,7 @@ func TestClose_FreesBuffersWhileSessionIsReachable(t *testing.T) {
 		return buf
 	}
 	// Build a minimal session with a buffer in each of the four places that can hold one.
-	s := &Session{Shared: &Shared{Buffers: budget.New(func() int64 { return 1 << 20 })}}
+	s := &Session{Shared: &Shared{Process: Process{Buffers: budget.New(func() int64 { return 1 << 20 })}}}
 	s.Meter.Counts = new(metrics.Counters)
 	s.Memory.session = s
 	s.Account.Open(s.Shared.Buffers)

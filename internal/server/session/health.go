@@ -16,22 +16,22 @@ const (
 	rejectionsQuietTime = 10 * time.Second
 )
 
-// ConnectionsProbe returns a probe that reports rejected connections, and warns before that happens.
-func (s *Shared) ConnectionsProbe() health.Probe {
+// Probe returns a probe that reports rejected connections, and warns before that happens.
+func (cs *Connections) Probe() health.Probe {
 	var overall, perAddress health.Events
 	return func(sample *health.Sample) {
-		c := s.Live.Current()
-		open := s.Sessions.clients()
-		limit := s.MaxConnections(c)
+		c := cs.process.Live.Current()
+		open := cs.clients()
+		limit := cs.MaxConnections(c)
 		cause := "max-connections"
 		if limit < c.MaxConnections {
 			cause = "the limit on open files"
 		}
 		recent := func(e *health.Events, reason metrics.CloseReason) uint64 {
-			return e.Recent(s.Counters.Closed[reason].Load(), sample.Now, rejectionsQuietTime)
+			return e.Recent(cs.stats.Counters.Closed[reason].Load(), sample.Now, rejectionsQuietTime)
 		}
 		switch rejected := recent(&overall, metrics.ClosedTooMany); {
-		case rejected > 0 && open < limit && !s.connectionsFit():
+		case rejected > 0 && open < limit && !cs.connectionsFit():
 			sample.Raise(health.ConnectionsRejected, "has rejected connections (%d lately) because its %d "+
 				"connections have used up buffer-limit", rejected, open).Measured(float64(rejected), "connections")
 		case rejected > 0 && open < limit:

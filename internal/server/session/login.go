@@ -1,13 +1,10 @@
 package session
 
 import (
-	"cmp"
-	"net/netip"
 	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
-	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // Login tracks the user that a connection is authenticated as.
@@ -27,10 +24,18 @@ type Login struct {
 	// of its requests fail with LOADING.
 	Early bool
 
-	// ChangesUsers is set while this session is running a command that modifies users. That command
-	// receives its reply even if the change revokes the connection's own login. See
-	// Shared.CloseRevoked.
-	ChangesUsers atomic.Bool
+	changesUsers atomic.Bool // see SetChangingUsers
+}
+
+// SetChangingUsers records whether the session is running a command that modifies users. That
+// command receives its reply even if the change revokes the connection's own login. See
+// Access.CloseRevoked.
+func (l *Login) SetChangingUsers(changing bool) { l.changesUsers.Store(changing) }
+
+// CompleteHello records the user as whom a native client has completed its handshake.
+func (l *Login) CompleteHello() {
+	l.session.Status.HelloUser.Store(l.User)
+	l.session.Status.LoggedIn.Store(true)
 }
 
 // loginRecord records when a connection logged in, and its user as of that time.
@@ -54,7 +59,7 @@ func (l *Login) setUser(user *auth.User) {
 	case user.Unrestricted() && !user.NeedsPassword() && user.Name == auth.DefaultName:
 		l.Permissions = nil
 	}
-	s.RequestReusable = false
+	s.requestReusable = false
 	s.Status.user.Store(user)
 	if user != nil {
 		s.Status.LoggedIn.Store(true)
@@ -145,35 +150,14 @@ func (l *Login) Authenticate(command, name, password string) (*auth.User, error)
 	status := &l.session.Status
 	began := shared.NowMs()
 	status.hashing.Store(true)
-	user, err := shared.Users.Login(shared.LoginLimiter, l.session.RemoteAddr.Addr(), name, password)
+	user, err := shared.Users.Login(shared.Access.LoginLimiter, l.session.RemoteAddr.Addr(), name, password)
 	status.excusedMs.Add(shared.NowMs() - began)
 	status.hashing.Store(false)
 	if err != nil && err != auth.ErrLoading {
-		shared.Counters.AuthFailures.Add(1)
+		shared.Stats.Counters.AuthFailures.Add(1)
 		l.addToACLLog(ACLLogEntry{Reason: "auth", Context: AtTopLevel, Object: command, User: name})
 	}
 	return user, err
-}
-
-// noteLockout counts and logs a login that was rejected by the rate limiter, on any port. It does
-// not log the user name, which may be a password typed in the wrong place.
-func (s *Shared) noteLockout(addr netip.Addr, report bool) {
-	s.Counters.AuthLockouts.Add(1)
-	if report {
-		s.Logger.Warn("an address is locked out after too many failed logins (auth-failures-per-minute): "+
-			"see ACL LOG for the user names", "address", addr)
-	}
-}
-
-// UnlessRemoved returns err unchanged, except that it replaces auth.ErrLoading with the removal
-// error if this node has been removed from its cluster. A removed node will never receive the
-// users, so waiting would not help. Both protocols call UnlessRemoved before they send
-// auth.ErrLoading.
-func (s *Shared) UnlessRemoved(err error) error {
-	if removal := s.Removal; err == auth.ErrLoading && removal != nil {
-		return cmp.Or(removal(), err)
-	}
-	return err
 }
 
 // LogIn logs the session in as user.
@@ -181,29 +165,4 @@ func (l *Login) LogIn(user *auth.User) {
 	l.begin(user)
 	l.CurrentUser() // the users may have changed during the password check
 	l.session.PublishInfo(*l.session.Status.Info.Load())
-}
-
-// Revoked is the reason that is logged when CloseRevoked closes a connection.
-const Revoked = "the user was removed, lost permission for a subscription, or was changed while this " +
-	"server was isolated"
-
-// CloseRevoked closes every connection whose login has been revoked, or whose user is no longer
-// permitted one of its subscriptions. It skips connections that are in the middle of changing
-// users, and reports whether self, the caller's session, was skipped for that reason. self may be
-// nil.
-func (s *Shared) CloseRevoked(self *Session) (selfRevoked bool) {
-	subscribers := s.Hub.Revoked()
-	for _, ses := range s.Sessions.Open() {
-		switch {
-		// subscribers holds the clients that have lost permission for a subscription. A connection
-		// with neither problem stays open.
-		case !subscribers[ses.ID] && !ses.Login.revoked():
-		case ses.Login.ChangesUsers.Load():
-			selfRevoked = selfRevoked || ses == self
-		default:
-			ses.revoke()
-			s.Disconnect(ses, metrics.ClosedKilled, Revoked)
-		}
-	}
-	return selfRevoked
 }

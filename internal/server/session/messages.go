@@ -42,9 +42,9 @@ func (m *UnreadMessages) Queue(size, memory int) bool {
 	switch {
 	case s.Disconnecting.Load(), m.stopped.Load():
 	case waiting > MaxUnreadMessages:
-		s.Shared.Disconnect(s, metrics.ClosedOutputLimit, slowSubscriber)
+		s.Shared.Connections.Disconnect(s, metrics.ClosedOutputLimit, slowSubscriber)
 	case backlog > budget.Small && m.exhaustsBuffers(backlog, size):
-		s.Shared.Disconnect(s, metrics.ClosedBufferLimit, "the client's messages would exceed buffer-limit")
+		s.Shared.Connections.Disconnect(s, metrics.ClosedBufferLimit, "the client's messages would exceed buffer-limit")
 	default:
 		if memory > 0 {
 			s.Account.Add(memory)

@@ -70,14 +70,14 @@ const maxDiscoveryOutput = 256 << 10
 
 // dropSlowReader closes the connection without sending the remaining replies.
 func (s *Session) dropSlowReader(why string) {
-	s.Closing = true
+	s.closing = true
 	s.abrupt = true
-	s.Shared.Disconnect(s, metrics.ClosedOutputLimit, why)
+	s.Shared.Connections.Disconnect(s, metrics.ClosedOutputLimit, why)
 }
 
 // failOutput closes the connection after sending the remaining replies, followed by err.
 func (s *Session) failOutput(err *OutputError) {
-	if s.Closing {
+	if s.closing {
 		return
 	}
 	s.FrontEnd.WriteFinalError(err)
@@ -95,7 +95,7 @@ func (s *Session) PauseIfOutputFull() bool {
 	if !s.outputFull() {
 		return false
 	}
-	s.Paused = true
+	s.paused = true
 	return true
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
@@ -70,13 +71,13 @@ func (p *ClientPause) State() (active, all bool) {
 // again. If the server is shutting down, it returns an error instead, because the pause could
 // outlast shutdown-timeout.
 func (s *Session) WaitForUnpause() error {
-	if s.Shared.Draining() {
+	if s.Shared.Connections.Draining() {
 		return request.ErrShutdown
 	}
 	if !s.waitsForUnpause {
 		s.waitsForUnpause = true
-		s.Shared.BlockedClients.Add(1) // as in Redis
-		s.Shared.Pause.waiting.Add(1)
+		s.Shared.Stats.BlockedClients.Add(1) // as in Redis
+		s.Shared.Connections.Pause.waiting.Add(1)
 	}
 	s.ResumeAfter(pausePollInterval)
 	return nil
@@ -86,11 +87,15 @@ func (s *Session) WaitForUnpause() error {
 func (s *Session) EndWaitForUnpause() {
 	if s.waitsForUnpause {
 		s.waitsForUnpause = false
-		s.Shared.BlockedClients.Add(-1)
-		s.Shared.Pause.waiting.Add(-1)
+		s.Shared.Stats.BlockedClients.Add(-1)
+		s.Shared.Connections.Pause.waiting.Add(-1)
 	}
 }
 
 // IsForwarder reports whether the peer is a node or a router. Such a peer has already applied
 // CLIENT PAUSE to its own clients.
 func (s *Session) IsForwarder() bool { return s.State.FromNode || s.fromRouter() }
+
+// SetHelloName records the name from a native client's handshake, by which routers identify
+// themselves.
+func (s *Session) SetHelloName(name string) { s.State.NamedRouter = name == wire.RouterName }

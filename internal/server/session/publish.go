@@ -2,10 +2,8 @@ package session
 
 import (
 	"context"
-	"fmt"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/bus"
@@ -17,60 +15,32 @@ import (
 // of a cluster. A server is a node, which stores data, or a router, which only forwards requests.
 // HasNode is false on a router, and HasProxy is false on a standalone node.
 
-// ClusterVersion returns the cluster version that all nodes support, to the best of this process's
-// knowledge.
-func (s *Shared) ClusterVersion() clusterversion.Version { return s.versionGate().Current() }
-
-func (s *Shared) versionGate() *clusterversion.Gate {
-	if s.HasNode() && s.HasProxy() {
-		return s.Cluster.Version()
-	}
-	return s.NodesVersion
-}
-
-// CheckArgumentCount returns an error if some node of the cluster could not decode a command with n
-// arguments.
-func (s *Shared) CheckArgumentCount(n int) error {
-	if n <= wire.MaxArgsBeforeV6 {
-		return nil
-	}
-	feature := fmt.Sprintf("a command with more than %d arguments", wire.MaxArgsBeforeV6)
-	if err := s.versionGate().Check(feature, clusterversion.V6); err != nil {
-		return wire.NewError(wire.InvalidArgument, err.Error()+"; nothing was executed")
-	}
-	return nil
-}
-
-// Starting reports whether this process is a node that has not yet caught up with the current state
-// of its cluster.
-func (s *Shared) Starting() bool { return s.HasNode() && (!s.Local.Ready() || !s.Users.Known()) }
-
 // newBus creates the message bus and connects it to the hub and the cluster.
-func (s *Shared) newBus() *bus.Bus {
+func (ms *Messaging) newBus() *bus.Bus {
 	return bus.New(bus.Options{
-		Router:      !s.HasNode(),
-		Standalone:  !s.HasProxy(),
-		Buffers:     s.Buffers,
-		Epoch:       s.Users.Epoch,
-		Starting:    s.Starting,
-		LastApplied: s.visitLastApplied,
-		Members:     s.countedMembers,
-		Self:        s.ownID,
+		Router:      !ms.process.HasNode(),
+		Standalone:  !ms.process.HasProxy(),
+		Buffers:     ms.process.Buffers,
+		Epoch:       ms.process.Users.Epoch,
+		Starting:    ms.process.Starting,
+		LastApplied: ms.visitLastApplied,
+		Members:     ms.countedMembers,
+		Self:        ms.ownID,
 		Send: func(ctx context.Context, node string, body []byte) ([]byte, error) {
-			return s.Cluster.ForwardTo(ctx, node, &wire.Request{Op: wire.OpExchange, Body: body})
+			return ms.process.Cluster.ForwardTo(ctx, node, &wire.Request{Op: wire.OpExchange, Body: body})
 		},
-		Leads:      func(partition int) bool { return s.Local.Partitions.Leads(partition) },
-		Deliver:    func(m *wire.Message) { s.Hub.Publish(pubsub.Kind(m.Kind), m.Channel, m.Payload, 0) },
-		Receivers:  func(m *wire.Message) int { return s.Hub.Receivers(pubsub.Kind(m.Kind), m.Channel) },
-		Disconnect: s.disconnectSubscribers,
+		Leads:      func(partition int) bool { return ms.process.Local.Partitions.Leads(partition) },
+		Deliver:    func(m *wire.Message) { ms.Hub.Publish(pubsub.Kind(m.Kind), m.Channel, m.Payload, 0) },
+		Receivers:  func(m *wire.Message) int { return ms.Hub.Receivers(pubsub.Kind(m.Kind), m.Channel) },
+		Disconnect: ms.disconnectSubscribers,
 	})
 }
 
 // countedMembers returns the nodes that count toward a majority. A router's topology does not show
 // which nodes are excluded, so its list has no epoch, and the first reply from a node replaces it.
-func (s *Shared) countedMembers(ctx context.Context) (counted wire.Members, err error) {
-	if !s.HasNode() {
-		members, err := s.Cluster.Members(ctx)
+func (ms *Messaging) countedMembers(ctx context.Context) (counted wire.Members, err error) {
+	if !ms.process.HasNode() {
+		members, err := ms.process.Cluster.Members(ctx)
 		for _, m := range members {
 			counted.IDs = append(counted.IDs, m.ID)
 			if m.Sick {
@@ -79,7 +49,7 @@ func (s *Shared) countedMembers(ctx context.Context) (counted wire.Members, err 
 		}
 		return counted, err
 	}
-	topology, _ := s.Local.Topology()
+	topology, _ := ms.process.Local.Topology()
 	counted = wire.Members{Epoch: topology.Epoch, IDs: make([]string, 0, len(topology.Nodes))}
 	for _, node := range topology.Nodes {
 		if !node.Excluded {
@@ -90,24 +60,24 @@ func (s *Shared) countedMembers(ctx context.Context) (counted wire.Members, err 
 }
 
 // ownID returns the ID of this node or router.
-func (s *Shared) ownID() string {
-	id, _ := s.Identity()
+func (ms *Messaging) ownID() string {
+	id, _ := ms.process.Identity()
 	return id
 }
 
 // visitLastApplied calls visit with the last log entry that this node has applied in each partition.
-func (s *Shared) visitLastApplied(visit func(partition int, index, term uint64)) {
-	for partition := range s.PartitionCount() {
-		index, term := s.Local.Partitions.LastApplied(partition)
+func (ms *Messaging) visitLastApplied(visit func(partition int, index, term uint64)) {
+	for partition := range ms.process.PartitionCount() {
+		index, term := ms.process.Local.Partitions.LastApplied(partition)
 		visit(partition, index, term)
 	}
 }
 
 // disconnectSubscribers closes all subscribers' connections. The bus calls it when they may have
 // missed a message.
-func (s *Shared) disconnectSubscribers() {
-	subscribers := s.Hub.Subscribers()
-	for _, ses := range s.Sessions.Open() {
+func (ms *Messaging) disconnectSubscribers() {
+	subscribers := ms.Hub.Subscribers()
+	for _, ses := range ms.connections.Open() {
 		if subscribers[ses.ID] {
 			// No message may follow the gap, but the client may still be owed replies.
 			ses.Messages.stopped.Store(true)
@@ -120,23 +90,23 @@ func (s *Shared) disconnectSubscribers() {
 // is the end of the publisher's earlier writes in the write-ahead log. Subscribers receive the
 // message only once that position is safe (synced as the fsync setting requires), so that a message
 // never announces a write that could still be lost.
-func (s *Shared) PublishHere(m wire.Message, position uint64) int {
-	return s.Hub.Publish(pubsub.Kind(m.Kind), m.Channel, m.Payload, position) + s.Bus.Record(m, position)
+func (ms *Messaging) PublishHere(m wire.Message, position uint64) int {
+	return ms.Hub.Publish(pubsub.Kind(m.Kind), m.Channel, m.Payload, position) + ms.Bus.Record(m, position)
 }
 
 // PublishAndWait publishes a message to the whole cluster and returns the number of receivers. The
 // message is ordered after every message that was acknowledged before the call, regardless of which
 // server published it. PublishAndWait retains m.
-func (s *Shared) PublishAndWait(ctx context.Context, m wire.Message) (int64, error) {
-	if s.Bus.Fence(ctx) != nil {
+func (ms *Messaging) PublishAndWait(ctx context.Context, m wire.Message) (int64, error) {
+	if ms.Bus.Fence(ctx) != nil {
 		return 0, bus.ErrIsolated
 	}
-	for s.Bus.Full() {
+	for ms.Bus.Full() {
 		if !timeutil.Sleep(ctx, RetryDelay) {
 			return 0, ctx.Err()
 		}
 	}
-	return bus.Wait(ctx, func(done bus.Done) { s.Bus.Publish(m, done) })
+	return bus.Wait(ctx, func(done bus.Done) { ms.Bus.Publish(m, done) })
 }
 
 // countTimeout limits how long CountReceivers waits. It is short because a script may be waiting
@@ -146,9 +116,9 @@ const countTimeout = 500 * time.Millisecond
 // CountReceivers returns the number of clients, across all servers, that would receive m if it were
 // published now. It blocks only on a router or on a node that is still starting. These have no
 // subscription tables, so they query every node and omit the nodes that do not respond in time.
-func (s *Shared) CountReceivers(ctx context.Context, m *wire.Message) int64 {
-	if !s.HasProxy() || (s.HasNode() && !s.Starting()) {
-		return int64(s.Bus.Receivers(m))
+func (ms *Messaging) CountReceivers(ctx context.Context, m *wire.Message) int64 {
+	if !ms.process.HasProxy() || (ms.process.HasNode() && !ms.process.Starting()) {
+		return int64(ms.Bus.Receivers(m))
 	}
 	req := wire.Request{Op: wire.OpPublish, OpFlags: wire.PublishCount, Body: wire.AppendPublish(nil, m.Channel, "")}
 	if m.Kind == wire.KindSharded {
@@ -156,9 +126,9 @@ func (s *Shared) CountReceivers(ctx context.Context, m *wire.Message) int64 {
 	}
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
-	replies, err := s.Cluster.ForwardToAll(ctx, &req)
+	replies, err := ms.process.Cluster.ForwardToAll(ctx, &req)
 	if err != nil {
-		return int64(s.Bus.Receivers(m))
+		return int64(ms.Bus.Receivers(m))
 	}
 	var sum int64
 	for _, reply := range replies {
@@ -167,18 +137,4 @@ func (s *Shared) CountReceivers(ctx context.Context, m *wire.Message) int64 {
 		}
 	}
 	return sum
-}
-
-// AwaitSafe blocks until the log is safe up to position, so that replies that depend on that
-// position may be sent.
-func (s *Shared) AwaitSafe(ctx context.Context, position uint64) error {
-	for !s.Local.Safe(position) {
-		if err := s.Local.Log.FlushLog(position); err != nil {
-			return err
-		}
-		if !timeutil.Sleep(ctx, RetryDelay) {
-			return ctx.Err()
-		}
-	}
-	return nil
 }

@@ -108,12 +108,12 @@ func (s *Session) NewPendingReply() *PendingReply {
 // beginPending associates w with the current request, charges its memory and counts it in
 // Queue.Open.
 func (s *Session) beginPending(w *PendingReply) {
-	w.Muted = s.Muted
+	w.Muted = s.muted
 	w.Began = s.Meter.Batch.Arrival()
 	w.parent = s.Meter.Parent
 	w.Charge(s.Memory.Request + pendingReplyBytes)
 	s.Queue.Open++
-	s.Shared.InFlight.Add(1)
+	s.Shared.Stats.InFlight.Add(1)
 }
 
 // InBackground runs work on a new goroutine, so that it does not block other connections, and
@@ -171,8 +171,8 @@ func (s *Session) endPending(w *PendingReply) {
 	q := &s.Queue
 	q.Open--
 	q.QueuedBytes -= w.queuedBytes
-	s.Switched = s.Switched && q.Open > 0
-	s.Shared.InFlight.Add(-1)
+	s.switched = s.switched && q.Open > 0
+	s.Shared.Stats.InFlight.Add(-1)
 	s.ChargeOutput(&w.Reply.Charged, 0)
 	s.reserve(w, 0)
 	w.Charge(-w.cost)
@@ -312,7 +312,7 @@ func (s *Session) Drain() {
 		// Only the driver knows how much output the client has left unread. It calls Resume when
 		// there is space.
 		q.stalled = true
-		s.Paused = true
+		s.paused = true
 	}
 	if s.Meter.Batch.Began.IsZero() {
 		s.Meter.Batch.EndReads(s.Meter.Counts)
@@ -365,11 +365,11 @@ func (m *Meter) countPending(w *PendingReply, failed bool) {
 	if !w.Reply.Waited {
 		took = time.Since(w.Began)
 	}
-	if took >= s.Shared.SlowLimit() && !w.SlowOnPurpose && (w.SlowArgs != nil || !m.TimesEach()) {
+	if took >= s.Shared.Stats.SlowLimit() && !w.SlowOnPurpose && (w.SlowArgs != nil || !m.TimesEach()) {
 		c := m.describe(&w.Subject, w.Counts.Name(), 1)
 		c.Args = w.SlowArgs
 		addScript(&c, w.Reply.Script)
-		s.Shared.NoteSlow(s, c, took, w.Reply.Runs)
+		s.Shared.Stats.NoteSlow(s, c, took, w.Reply.Runs)
 	}
 	w.Counts.Observe(took, failed)
 	var errors uint64
@@ -377,7 +377,7 @@ func (m *Meter) countPending(w *PendingReply, failed bool) {
 		errors = 1
 	}
 	m.Usage().Count(w.Counts, 1, errors, took)
-	if s.Shared.tracer.ShouldTrace(w.parent, 1, took) {
+	if s.Shared.Stats.tracer.ShouldTrace(w.parent, 1, took) {
 		m.trace(metrics.Traced{Name: w.Counts.Name(), Calls: 1, Took: took, Failed: failed, Parent: w.parent})
 	}
 }
@@ -388,7 +388,7 @@ func (m *Meter) countPending(w *PendingReply, failed bool) {
 func (s *Session) CanResume() bool {
 	switch {
 	case s.Queue.stalled:
-	case !s.Paused, s.Closing, s.Barrier, s.Backend.Full(), s.FrontEnd.MustWait():
+	case !s.paused, s.closing, s.barrier, s.Backend.Full(), s.FrontEnd.MustWait():
 		return false
 	}
 	return !s.outputFull()
@@ -419,13 +419,13 @@ func (s *Session) ResumeAfter(d time.Duration) { time.AfterFunc(d, s.Suspend()) 
 // Suspend pauses the session until the returned function is called. That function may be called
 // from any goroutine.
 func (s *Session) Suspend() (resume func()) {
-	s.Paused = true
+	s.paused = true
 	timer := s.NewPendingReply() // a placeholder that produces no reply
 	if s.unordered {
 		timer.Detached = true
 		// Make the driver send the replies so far rather than resume the session immediately.
-		s.Barrier = true
-		timer.Then = func() { s.Barrier = false }
+		s.barrier = true
+		timer.Then = func() { s.barrier = false }
 	} else {
 		s.Queue.Push(timer)
 	}

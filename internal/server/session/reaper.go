@@ -25,10 +25,11 @@ const finalErrorTimeout = 5 * time.Second
 // reject counts and logs a rejected connection, and returns the reply to send before closing it.
 // The client's protocol is not known yet, so the reply is a RESP error, which is also
 // human-readable. The Go client recognizes these messages.
-func (s *Shared) reject(remote netip.AddrPort, reason metrics.CloseReason) []byte {
-	count := s.Counters.Closed[reason].Add(1)
-	if _, ok := s.rejectLog.MayLog(s.NowMs()); ok {
-		s.Logger.Warn("connections rejected", "reason", reason.String(), "remote", remote, "refused_so_far", count)
+func (cs *Connections) reject(remote netip.AddrPort, reason metrics.CloseReason) []byte {
+	count := cs.stats.Counters.Closed[reason].Add(1)
+	if _, ok := cs.rejectLog.MayLog(cs.process.NowMs()); ok {
+		cs.process.Logger.Warn("connections rejected", "reason", reason.String(), "remote", remote,
+			"refused_so_far", count)
 	}
 	if reason == metrics.ClosedShutdown {
 		return []byte("-ERR the server is shutting down\r\n")
@@ -37,7 +38,7 @@ func (s *Shared) reject(remote netip.AddrPort, reason metrics.CloseReason) []byt
 }
 
 // recordClose counts and logs a connection that the server is closing.
-func (s *Shared) recordClose(ses *Session, reason metrics.CloseReason, err error) {
+func (cs *Connections) recordClose(ses *Session, reason metrics.CloseReason, err error) {
 	if ses.closeRecorded.Swap(true) {
 		return // only the first reason counts
 	}
@@ -46,15 +47,15 @@ func (s *Shared) recordClose(ses *Session, reason metrics.CloseReason, err error
 		return // QUIT is normal, so it is not logged
 	}
 	info := ses.Status.Info.Load()
-	s.Logger.Info("connection closed", "remote", FormatAddr(ses.RemoteAddr), "client", ses.ID,
+	cs.process.Logger.Info("connection closed", "remote", FormatAddr(ses.RemoteAddr), "client", ses.ID,
 		"name", auditText(info.Name), "user", auditText(info.User), "reason", reason.String(), "err", err)
 }
 
 // recordEnd counts a connection that was closed without a call to recordClose.
-func (s *Shared) recordEnd(ses *Session) {
+func (cs *Connections) recordEnd(ses *Session) {
 	switch {
 	case ses.closeRecorded.Swap(true):
-	case s.Sessions.Closed():
+	case cs.Closed():
 		ses.Meter.Traffic.Closed[metrics.ClosedShutdown].Add(1)
 	default:
 		ses.Meter.Traffic.Closed[metrics.ClosedByPeer].Add(1)
@@ -67,12 +68,12 @@ func (s *Shared) RunReaper() {
 	s.trimPool()
 	for range timeutil.Ticks(s.Ctx.Done(), reapInterval) {
 		s.trimPool()
-		s.Hub.Shrink()
+		s.Messaging.Hub.Shrink()
 		s.reclaimBorrowed()
 		s.ReapAll(s.NowMs())
-		s.CheckLeaders()
-		s.Rates.Update(&s.Counters)
-		if s.InFlight.Load() > s.CountBlocked() {
+		s.Messaging.CheckLeaders()
+		s.Stats.Rates.Update(&s.Stats.Counters)
+		if s.Stats.InFlight.Load() > s.Stats.CountBlocked() {
 			s.Schedule.Touch() // a long request is running in the background
 		}
 	}
@@ -82,20 +83,20 @@ func (s *Shared) RunReaper() {
 // connection.
 func (s *Shared) ReapAll(now int64) {
 	s.closeStalledReaders(now)
-	for _, ses := range s.Sessions.Open() {
-		s.Reap(ses, now)
+	for _, ses := range s.Connections.Open() {
+		s.Connections.Reap(ses, now)
 	}
 }
 
 // Reap closes a connection if it has exceeded a timeout, or frees its buffers if it is idle. now is
 // in Unix milliseconds.
-func (s *Shared) Reap(ses *Session, now int64) {
-	c := s.Live.Current()
+func (cs *Connections) Reap(ses *Session, now int64) {
+	c := cs.process.Live.Current()
 	timedOut := func(since int64, limit time.Duration) bool {
 		return since > 0 && limit > 0 && now-since > limit.Milliseconds()
 	}
 	status := &ses.Status
-	if !status.LoggedIn.Load() && !s.Users.Known() {
+	if !status.LoggedIn.Load() && !cs.process.Users.Known() {
 		status.excusedMs.Store(now - status.OpenedAt) // logins are not possible yet
 	}
 	mayIdle := status.Subscribed.Load() || status.pending.Load() || ses.State.FromNode
@@ -107,20 +108,20 @@ func (s *Shared) Reap(ses *Session, now int64) {
 	// client's fault, and excusedMs extends the deadline by that amount.
 	case !status.LoggedIn.Load() && !status.hashing.Load() &&
 		timedOut(status.OpenedAt+status.excusedMs.Load(), c.HandshakeTimeout):
-		s.Disconnect(ses, metrics.ClosedHandshakeTimeout, "not authenticated in time (handshake-timeout)")
+		cs.Disconnect(ses, metrics.ClosedHandshakeTimeout, "not authenticated in time (handshake-timeout)")
 	case status.working.Load(): // the client is waiting for the server, so no timeout applies
 		status.LastActive.Store(now)
-		s.Schedule.Touch()
+		cs.process.Schedule.Touch()
 	case timedOut(status.frameSince.Load(), c.FrameTimeout):
-		s.Disconnect(ses, metrics.ClosedFrameTimeout, "a command was not fully received in time (frame-timeout)")
+		cs.Disconnect(ses, metrics.ClosedFrameTimeout, "a command was not fully received in time (frame-timeout)")
 	case status.finalError.Load() && timedOut(status.OutSince.Load(), finalErrorTimeout):
 		if !ses.Disconnecting.Swap(true) {
 			ses.Link.Disconnect() // already counted and logged
 		}
 	case timedOut(status.OutSince.Load(), c.WriteTimeout) && !mayStall:
-		s.Disconnect(ses, metrics.ClosedWriteTimeout, "replies were not read in time (write-timeout)")
+		cs.Disconnect(ses, metrics.ClosedWriteTimeout, "replies were not read in time (write-timeout)")
 	case timedOut(status.LastActive.Load(), c.IdleTimeout) && !mayIdle:
-		s.Disconnect(ses, metrics.ClosedIdle, "idle (idle-timeout)")
+		cs.Disconnect(ses, metrics.ClosedIdle, "idle (idle-timeout)")
 	// Trim only once per idle period.
 	case timedOut(status.LastActive.Load(), TrimAfter) && status.trimmed.Load() <= status.LastActive.Load():
 		status.trimmed.Store(now)
@@ -130,11 +131,11 @@ func (s *Shared) Reap(ses *Session, now int64) {
 
 // Disconnect closes a connection and logs the reason. It may be called from goroutines other than
 // the driver's.
-func (s *Shared) Disconnect(ses *Session, reason metrics.CloseReason, why string) {
+func (cs *Connections) Disconnect(ses *Session, reason metrics.CloseReason, why string) {
 	if ses.Disconnecting.Swap(true) {
 		return // the driver will close it soon
 	}
-	s.recordClose(ses, reason, errors.New(why))
+	cs.recordClose(ses, reason, errors.New(why))
 	// Disconnect on a new goroutine, because the link may lock the session and the caller may
 	// already hold that lock, for example when a client publishes to a channel that it subscribes
 	// to.

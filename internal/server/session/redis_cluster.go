@@ -53,7 +53,7 @@ func (s *Session) Admit(r *request.Request, nearWatchedKeys bool) error {
 		if r.Level == wire.SessionReads {
 			r.Level = wire.Linearizable
 		}
-		s.RequestReusable = false
+		s.requestReusable = false
 	}
 	return s.Backend.Admit(r)
 }
@@ -69,7 +69,7 @@ func (s *Session) mayRedirect(r *request.Request) bool {
 		return false
 	case !r.FromReplicas:
 		return true
-	case s.Barrier && spec.Wait != nil:
+	case s.barrier && spec.Wait != nil:
 		// This is another attempt of a blocked command. It must stay with the backend in which it
 		// waits, even if this node's role has changed.
 		return s.Backend != s.Proxy

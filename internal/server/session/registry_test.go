@@ -81,12 +81,12 @@ func TestRegistry_AdmitsAllConnectionsWithoutLimits(t *testing.T) {
 // The test simulates a rejection every 10 ms for 2.5 seconds. Only those at 0, 1 and 2 seconds may
 // be logged.
 func TestAccept_RejectionsAreLoggedOncePerSecond(t *testing.T) {
-	var shared Shared
+	var connections Connections
 	logged := 0
 	// now is in milliseconds, and its starting value is arbitrary. rejectLog is the rate limiter
-	// that Shared.reject consults before it logs.
+	// that Connections.reject consults before it logs.
 	for now := int64(5000); now < 7500; now += 10 {
-		if _, ok := shared.rejectLog.MayLog(now); ok {
+		if _, ok := connections.rejectLog.MayLog(now); ok {
 			logged++
 		}
 	}

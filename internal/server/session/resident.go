@@ -12,7 +12,7 @@ import (
 // heap. Some of the underlying counters overstate their share, because a page becomes resident only
 // when it is first written, buffer sizes are estimates, and copies of a key share memory. Each part
 // is therefore capped at what remains of its region.
-func (s *Shared) Resident(node stats.Memory) stats.Resident {
+func (p *Process) Resident(node stats.Memory) stats.Resident {
 	process := footprint.Measure()
 	tables := node.TableBytes
 	heap := process.Runtime
@@ -31,7 +31,7 @@ func (s *Shared) Resident(node stats.Memory) stats.Resident {
 	// The heap consists of indexes, buffers and the remainder, which is attributed to the Go
 	// runtime.
 	r.Indexes = min(node.IndexBytes, heap)
-	r.Buffers = min(s.Buffers.Used(), heap-r.Indexes)
+	r.Buffers = min(p.Buffers.Used(), heap-r.Indexes)
 	r.Runtime = heap - r.Indexes - r.Buffers
 	return r
 }

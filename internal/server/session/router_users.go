@@ -93,10 +93,10 @@ func (r *routerConns) behind(revision uint64) (names []string) {
 // IntroduceRouter handles the first request on a connection from a router, and returns the update
 // that brings the router's users up to date. The router applies the update before it sends another
 // request.
-func (s *Shared) IntroduceRouter(ses *Session, poll *wire.RouterPoll) wire.UsersUpdate {
-	users := s.Users.Newest()
-	if s.routerConns.add(ses, poll.RouterID, users.Revision) {
-		s.Background.Go(func() { s.watchRouter(ses) })
+func (a *Access) IntroduceRouter(ses *Session, poll *wire.RouterPoll) wire.UsersUpdate {
+	users := a.process.Users.Newest()
+	if a.routerConns.add(ses, poll.RouterID, users.Revision) {
+		a.process.Background.Go(func() { a.watchRouter(ses) })
 	}
 	return users.For(poll.UsersRevision)
 }
@@ -104,25 +104,25 @@ func (s *Shared) IntroduceRouter(ses *Session, poll *wire.RouterPoll) wire.Users
 // watchRouter closes a router's connection when the router's copy of the users expires. It then
 // keeps the connection registered for expiredRouterTime, so that ConfirmUsers still reports the
 // router.
-func (s *Shared) watchRouter(ses *Session) {
-	defer s.routerConns.remove(ses)
-	trusted, cancel := s.Users.While(s.Ctx, func() bool {
-		return !ses.Closed() && !s.routerConns.expire(ses, s.Users)
+func (a *Access) watchRouter(ses *Session) {
+	defer a.routerConns.remove(ses)
+	trusted, cancel := a.process.Users.While(a.process.Ctx, func() bool {
+		return !ses.Closed() && !a.routerConns.expire(ses, a.process.Users)
 	})
 	defer cancel()
 	<-trusted.Done()
-	if !ses.Closed() && s.Ctx.Err() == nil {
-		s.Disconnect(ses, metrics.ClosedKilled, "the router did not confirm a change to the users")
-		timeutil.Sleep(s.Ctx, expiredRouterTime)
+	if !ses.Closed() && a.process.Ctx.Err() == nil {
+		a.connections.Disconnect(ses, metrics.ClosedKilled, "the router did not confirm a change to the users")
+		timeutil.Sleep(a.process.Ctx, expiredRouterTime)
 	}
 }
 
 // RecordRouterUsers records the revision reported in a router's poll for all of that router's
 // connections.
-func (s *Shared) RecordRouterUsers(poll *wire.RouterPoll) {
-	s.routerConns.mu.Lock()
-	defer s.routerConns.mu.Unlock()
-	for _, c := range s.routerConns.conns {
+func (a *Access) RecordRouterUsers(poll *wire.RouterPoll) {
+	a.routerConns.mu.Lock()
+	defer a.routerConns.mu.Unlock()
+	for _, c := range a.routerConns.conns {
 		if c.routerID == poll.RouterID {
 			c.name = poll.Router
 			c.revision = max(poll.UsersRevision, c.initial) // the poll may predate the connection
@@ -134,18 +134,18 @@ func (s *Shared) RecordRouterUsers(poll *wire.RouterPoll) {
 // ConfirmUsers waits until the other nodes, and the routers connected to this node, have received
 // this node's current users. It logs and returns the names of the servers that did not confirm in
 // time. See Options.ConfirmNodes.
-func (s *Shared) ConfirmUsers() (unconfirmed, stopped []string) {
-	ctx, cancel := context.WithTimeout(s.Ctx, confirmTimeout)
+func (a *Access) ConfirmUsers() (unconfirmed, stopped []string) {
+	ctx, cancel := context.WithTimeout(a.process.Ctx, confirmTimeout)
 	defer cancel()
-	_, revision := s.UserManager.Document()
-	if s.ConfirmNodes != nil {
-		unconfirmed, stopped = s.ConfirmNodes(ctx, revision)
+	_, revision := a.process.UserManager.Document()
+	if a.process.ConfirmNodes != nil {
+		unconfirmed, stopped = a.process.ConfirmNodes(ctx, revision)
 	}
-	for len(s.routerConns.behind(revision)) > 0 && timeutil.Sleep(ctx, confirmPollInterval) {
+	for len(a.routerConns.behind(revision)) > 0 && timeutil.Sleep(ctx, confirmPollInterval) {
 	}
-	unconfirmed = append(unconfirmed, s.routerConns.behind(revision)...)
+	unconfirmed = append(unconfirmed, a.routerConns.behind(revision)...)
 	if len(unconfirmed) > 0 || len(stopped) > 0 {
-		s.Logger.Warn("some servers have not confirmed the change to the users",
+		a.process.Logger.Warn("some servers have not confirmed the change to the users",
 			"servers", unconfirmed, "stopped", stopped)
 	}
 	return unconfirmed, stopped

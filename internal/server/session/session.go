@@ -81,25 +81,7 @@ type Session struct {
 	portMissing     bool   // some node in that topology has no Redis Cluster port
 	waitsForUnpause bool   // the next request is blocked by CLIENT PAUSE
 
-	// Flow control. CanResume decides when a paused session continues.
-
-	// Paused is set while the session buffers its input instead of executing it.
-	Paused bool
-	// Barrier keeps the session paused until work on another goroutine is done, such as a password check.
-	Barrier bool
-	// Postponed is set while the front end holds a parsed request that cannot run yet. See
-	// FrontEnd.RunPostponed.
-	Postponed bool
-	// Closing is set once the session has stopped accepting input. The driver sends the remaining
-	// replies and then closes the connection.
-	Closing bool
-	// leaveError and leaveReason are the arguments passed to Leave. leaveError is nil until Leave
-	// is called.
-	leaveError  error
-	leaveReason metrics.CloseReason
-	// abrupt makes a closing session discard its remaining replies, because the client is not
-	// reading them.
-	abrupt bool
+	flow
 	// delay describes the request that is waiting for buffer memory, if any. See backpressure.go.
 	delay struct {
 		since   int64        // first attempt, in Unix milliseconds; 0 if none is waiting
@@ -114,10 +96,6 @@ type Session struct {
 	Backend request.Backend
 	Engine  request.LocalBackend // serves this node's data; nil in a router
 	Proxy   request.Backend      // serves the whole cluster's data; nil until needed
-	// Switched is set while requests are still pending on the previous Backend. New requests must
-	// wait until it is cleared, because each backend orders only its own requests. Only sessions on
-	// the Redis Cluster port switch backends.
-	Switched bool
 
 	// Refresh caches these values once per batch of input, so that individual requests do not have
 	// to read them.
@@ -130,14 +108,13 @@ type Session struct {
 	// request.
 
 	Request request.Request
-	Command [1]request.Command // backs Request.Commands for a single command
-	Args    [][]byte           // parsed arguments, which point into the input
-	Hint    request.Hint       // location of the first key, if it was prefetched
 	Reply   request.Reply      // the result, unless the backend deferred it
-	Muted   bool               // the client does not want the reply (CLIENT REPLY)
-	// RequestReusable is set if the next command can reuse Request by replacing only Command.
+	command [1]request.Command // backs Request.Commands for a single command
+	args    [][]byte           // parsed arguments, which point into the input
+	muted   bool               // the client does not want the reply (CLIENT REPLY)
+	// requestReusable is set if the next command can reuse Request by replacing only command.
 	// Filling in the whole Request for each command would add 5% to the cost of a GET.
-	RequestReusable bool
+	requestReusable bool
 
 	// Output: a reply goes to Out, directly or through Queue. Gate then holds it until the log is safe.
 
@@ -187,9 +164,6 @@ type Status struct {
 // KeepBufferBytes is the size of the largest buffer that an idle connection retains.
 const KeepBufferBytes = 4 << 10
 
-// KeepArgs is the capacity of the largest argument slice that is retained for the next command.
-const KeepArgs = 64
-
 // Refresh reads the clock, the node's state and the user's current permissions. The session calls
 // it once per batch of input, and all requests in the batch use the cached results.
 func (s *Session) Refresh() {
@@ -202,12 +176,12 @@ func (s *Session) Refresh() {
 	scriptOverdue := s.Ready && engine != nil && engine.ScriptOverdue(s.Status.Proxied.Load())
 	s.Busy.update(scriptOverdue, s.Now)
 
-	s.RequestReusable = false // the time and permissions in Request are stale
+	s.requestReusable = false // the time and permissions in Request are stale
 	s.Login.CurrentUser()
 }
 
 // Idle reports whether the session has replied to all requests received so far.
-func (s *Session) Idle() bool { return s.Queue.Open == 0 && !s.Paused && len(s.Gate.Delayed) == 0 }
+func (s *Session) Idle() bool { return s.Queue.Open == 0 && !s.paused && len(s.Gate.Delayed) == 0 }
 
 // Trim frees the buffers that the session retains for reuse, so that an idle connection uses little
 // memory. It does nothing while a request is in progress or only partially received.
@@ -217,7 +191,7 @@ func (s *Session) Trim() {
 	}
 
 	s.input = inputBuffer{}
-	s.Args = nil
+	s.args = nil
 	s.Queue.Free = nil
 	s.Queue.freeCount = 0
 	s.Queue.spare = nil
@@ -228,41 +202,8 @@ func (s *Session) Trim() {
 	s.Memory.Recount()
 }
 
-// DropArgs clears all references to the arguments of executed commands. The arguments point into
-// the input buffer and would prevent it from being garbage collected.
-func (s *Session) DropArgs() {
-	s.RequestReusable = false
-	s.Command[0].Args = nil
-	s.Request.Commands = nil
-	s.Request.Checks = nil
-
-	if cap(s.Args) > KeepArgs {
-		s.Args = nil
-		return
-	}
-	clear(s.Args[:cap(s.Args)]) // an earlier command may have had more arguments
-	s.Args = s.Args[:0]
-}
-
-// Fail closes the connection once the remaining replies have been sent, and counts and logs the
-// reason. It does nothing if the session is already closing.
-func (s *Session) Fail(reason metrics.CloseReason, err error) {
-	if s.Closing {
-		return
-	}
-	s.Closing = true
-	s.Shared.recordClose(s, reason, err)
-}
-
-// Leave is like Fail, but it first waits until every request received so far has a reply. The front
-// end should reject new requests during that time.
-func (s *Session) Leave(reason metrics.CloseReason, err error) {
-	s.leaveReason = reason
-	s.leaveError = err
-}
-
-// Leaving reports whether Leave has been called.
-func (s *Session) Leaving() bool { return s.leaveError != nil }
+// SetSubscribed records whether the client has subscriptions, which exempt it from idle-timeout.
+func (s *Session) SetSubscribed(subscribed bool) { s.Status.Subscribed.Store(subscribed) }
 
 // Closed reports whether the driver has closed the connection. It is safe for concurrent use.
 func (s *Session) Closed() bool { return s.State.Closed.Load() }

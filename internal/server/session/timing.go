@@ -2,7 +2,6 @@ package session
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -56,7 +55,7 @@ type slowPipeline struct {
 // session's previous slow request.
 func (m *Meter) continuesPipeline(c *metrics.LoggedCommand, runs request.Runs) bool {
 	p := m.pipeline
-	logsEverything := m.session.Shared.SlowLimit() == 0
+	logsEverything := m.session.Shared.Stats.SlowLimit() == 0
 	if p == nil || logsEverything || !c.Began.Before(p.ended) {
 		return false
 	}
@@ -75,6 +74,12 @@ func (m *Meter) continuesPipeline(c *metrics.LoggedCommand, runs request.Runs) b
 // considered to have arrived in the same read.
 const sameArrivalWindow = time.Millisecond
 
+// SetParent sets the client's trace for the following commands. nil ends it.
+func (m *Meter) SetParent(parent *metrics.Parent) { m.Parent = parent }
+
+// NoteBarrierWait adds the wait for a read barrier to the latency of the current commands.
+func (m *Meter) NoteBarrierWait(d time.Duration) { m.Waited = d }
+
 // BeginBatch starts a batch of commands.
 func (m *Meter) BeginBatch() {
 	m.Batch.Begin()
@@ -91,7 +96,7 @@ func (m *Meter) EndBatch() {
 		perCall = m.Batch.PerCommand(took) + m.Waited
 		took += m.Waited
 		m.deferCounting(runs, perCall, took)
-		if shared := m.session.Shared; took > min(metrics.SlowAfter, shared.SlowLimit()) || shared.tracer != nil {
+		if stats := &m.session.Shared.Stats; took > min(metrics.SlowAfter, stats.SlowLimit()) || stats.tracer != nil {
 			m.noteBatch(runs, took)
 		}
 	}
@@ -101,20 +106,12 @@ func (m *Meter) EndBatch() {
 // trace emits a span for commands that have just finished.
 func (m *Meter) trace(c metrics.Traced) {
 	c.Client = m.session.RemoteAddr.Addr()
-	m.session.Shared.tracer.Trace(c)
-}
-
-// SlowLimit returns the minimum duration for a command to be recorded in the slow log.
-func (s *Shared) SlowLimit() time.Duration {
-	if limit := s.Live.Current().SlowAfter; limit >= 0 {
-		return time.Duration(limit) * time.Microsecond
-	}
-	return math.MaxInt64
+	m.session.Shared.Stats.tracer.Trace(c)
 }
 
 // ServesClient reports whether the session belongs to a real client, as opposed to the console or a
 // forwarding node.
-func (m *Meter) ServesClient() bool { return m.Traffic == &m.session.Shared.Counters }
+func (m *Meter) ServesClient() bool { return m.Traffic == &m.session.Shared.Stats.Counters }
 
 // describe returns the slow log entry for a number of calls. Bundles, and requests that other nodes
 // have forwarded, are counted as "native.COMMAND", so describe prefers the name of the wrapped
@@ -124,65 +121,6 @@ func (m *Meter) describe(subject *Subject, name string, calls uint64) metrics.Lo
 		name = cmp.Or(subject.innerName(), name)
 	}
 	return subject.Describe(name)
-}
-
-// NoteSlow records a slow request, from a client or another node, that has just finished. Pipelined
-// requests that were delayed together share a single entry.
-func (s *Shared) NoteSlow(ses *Session, c metrics.LoggedCommand, took time.Duration, runs request.Runs) {
-	setClient(&c, ses)
-	c.Seconds = took.Seconds()
-	if runs.Count > 0 {
-		c.SetRuns(runs.Count, runs.Time.Seconds())
-	}
-	c.Ended = time.Now()
-	c.Began = c.Ended.Add(-took)
-	// The request counts as having waited if its execution was not slow in itself and took less
-	// than half of the total time.
-	c.Waited = runs.Time < min(s.SlowLimit(), took/2)
-	c.Forwarded = ses.State.FromNode && len(c.Keys)+len(c.Scripts) > 0
-
-	m := &ses.Meter
-	log := &s.SlowLog.CommandLog
-	// The slow log may use a sixteenth of the buffer budget, and the log of forwarded requests a
-	// quarter of that.
-	maxBytes := s.Buffers.Base() / 16
-	switch {
-	case c.Forwarded:
-		log = &s.SlowLog.Forwarded
-		maxBytes /= 4
-	case !m.ServesClient():
-		return
-	}
-	if m.continuesPipeline(&c, runs) {
-		log.Extend(m.pipeline.id, &c)
-		return
-	}
-	id := log.Add(c, s.Live.Current().SlowKept, maxBytes)
-	m.pipeline = &slowPipeline{id: id, began: c.Began, ended: c.Ended, runs: runs}
-	if c.Forwarded || took < metrics.SlowAfter {
-		return // record it in the slow log only
-	}
-	if skipped, ok := s.SlowLog.MayLog(c.At); ok { // omit the arguments, which may be secret
-		s.Logger.Warn("slow command", "command", c.Command, "took", took.Round(time.Millisecond),
-			"client", ses.ID, "remote", FormatAddr(ses.RemoteAddr), "others_not_logged", skipped)
-	}
-}
-
-// NoteLarge adds a client's command to the log of large requests or large replies. The log retains
-// up to maxEntries commands.
-func (s *Shared) NoteLarge(ses *Session, log *metrics.CommandLog, maxEntries int, args []string, bytes int) {
-	if ses.Meter.ServesClient() {
-		c := metrics.LoggedCommand{Args: args, Bytes: int64(bytes)}
-		setClient(&c, ses)
-		log.Add(c, maxEntries, s.Buffers.Base()/64)
-	}
-}
-
-// setClient fills in the time and the client's address and name.
-func setClient(c *metrics.LoggedCommand, s *Session) {
-	c.At = s.Shared.NowMs()
-	c.Remote = FormatAddr(s.RemoteAddr)
-	c.Name = s.Status.Info.Load().Name
 }
 
 // RestrictSlowRequest removes from r the keys that user may not see. It replaces r.Keys with a new
@@ -225,11 +163,11 @@ func (m *Meter) noteBatch(runs []metrics.Run, took time.Duration) {
 		return
 	}
 	name := strings.Join(names, " ")
-	if took > s.Shared.SlowLimit() && !m.TimesEach() {
+	if took > s.Shared.Stats.SlowLimit() && !m.TimesEach() {
 		c := m.describe(&m.Subject, name, m.Batch.Calls())
-		s.Shared.NoteSlow(s, c, took, request.Runs{Count: 1, Time: took - m.Waited})
+		s.Shared.Stats.NoteSlow(s, c, took, request.Runs{Count: 1, Time: took - m.Waited})
 	}
-	if s.Shared.tracer.ShouldTrace(m.Parent, calls, took) {
+	if s.Shared.Stats.tracer.ShouldTrace(m.Parent, calls, took) {
 		m.trace(metrics.Traced{Name: name, Calls: calls, Took: took, Failed: failed, Parent: m.Parent})
 	}
 }
@@ -289,7 +227,7 @@ func (m *Meter) noteLateBatch(batch []lateCalls, waited time.Duration) {
 	}
 	ran := batch[0].batchTime
 	c := m.describe(&batch[0].subject, strings.Join(names, " "), calls)
-	m.session.Shared.NoteSlow(m.session, c, ran+waited, request.Runs{Count: 1, Time: ran})
+	m.session.Shared.Stats.NoteSlow(m.session, c, ran+waited, request.Runs{Count: 1, Time: ran})
 }
 
 // countLate counts the deferred calls whose replies may now be sent.
@@ -302,10 +240,10 @@ func (m *Meter) countLate() {
 		l := &g.late[n]
 		syncWait := now.Sub(l.done)
 		took := l.perCall + syncWait
-		if l.batchRuns > 0 && l.batchTime+syncWait > s.Shared.SlowLimit() && !m.TimesEach() {
+		if l.batchRuns > 0 && l.batchTime+syncWait > s.Shared.Stats.SlowLimit() && !m.TimesEach() {
 			m.noteLateBatch(g.late[n:n+l.batchRuns], syncWait)
 		}
-		if l.Command.Name() != traceCommand && s.Shared.tracer.ShouldTrace(l.parent, l.Calls, took) {
+		if l.Command.Name() != traceCommand && s.Shared.Stats.tracer.ShouldTrace(l.parent, l.Calls, took) {
 			m.trace(metrics.Traced{
 				Name:   l.Command.Name(),
 				Calls:  l.Calls,

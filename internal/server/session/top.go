@@ -23,7 +23,7 @@ func (s *Session) isRealClient() bool { return s.Meter.ServesClient() && !s.IsFo
 // Usage returns where to count the session's requests for package top, or nil if they are not being
 // measured. It is safe for concurrent use.
 func (m *Meter) Usage() *metrics.Usage {
-	if s := m.session; !s.Shared.sampler.Measuring() || !s.isRealClient() {
+	if s := m.session; !s.Shared.Stats.sampler.Measuring() || !s.isRealClient() {
 		return nil
 	}
 	return &m.account.Usage
@@ -52,29 +52,29 @@ func printable(name string) string {
 }
 
 // AnswerTop returns this server's answer to a query.
-func (s *Shared) AnswerTop(q wire.TopQuery) (a wire.TopAnswer) {
+func (ad *Admin) AnswerTop(q wire.TopQuery) (a wire.TopAnswer) {
 	clients := func() []*Session {
-		return slices.DeleteFunc(s.Clients(), func(ses *Session) bool { return !ses.isRealClient() })
+		return slices.DeleteFunc(ad.connections.Clients(), func(ses *Session) bool { return !ses.isRealClient() })
 	}
 	if q.Disconnect != nil {
 		a.Servers = []wire.TopServer{{}}
 		for _, ses := range clients() {
 			if ses.describeForTop().Group == *q.Disconnect {
-				s.Disconnect(ses, metrics.ClosedKilled, "disconnected from the console")
+				ad.connections.Disconnect(ses, metrics.ClosedKilled, "disconnected from the console")
 				a.Disconnected++
 			}
 		}
 		return a
 	}
-	sample, ready := s.sampler.Sample(func() (open []top.Connection) {
+	sample, ready := ad.stats.sampler.Sample(func() (open []top.Connection) {
 		for _, ses := range clients() {
 			open = append(open, ses.describeForTop())
 		}
 		return open
-	}, &s.Counters)
+	}, &ad.stats.Counters)
 	a = wire.TopAnswer{Top: sample, Measuring: !ready}
-	if s.HasNode() {
-		for _, k := range s.HotKeySampler.Top(s.NowMs()) {
+	if ad.process.HasNode() {
+		for _, k := range ad.stats.HotKeySampler.Top(ad.process.NowMs()) {
 			a.Keys = append(a.Keys, wire.TopKey{Stored: k.Key, Reads: k.Reads, Writes: k.Writes})
 		}
 	}
@@ -85,32 +85,32 @@ func (s *Shared) AnswerTop(q wire.TopQuery) (a wire.TopAnswer) {
 // routers and of vega-client, so that a server that hangs does not hide the others.
 const topTimeout = 1500 * time.Millisecond
 
-func (s *Shared) queryAll(ctx context.Context, q wire.TopQuery) []wire.TopAnswer {
+func (ad *Admin) queryAll(ctx context.Context, q wire.TopQuery) []wire.TopAnswer {
 	ctx, cancel := context.WithTimeout(ctx, topTimeout)
 	defer cancel()
-	return s.QueryTop(ctx, q)
+	return ad.process.QueryTop(ctx, q)
 }
 
 // Top returns the busiest clients, commands and keys of the cluster, without those that user may not
 // see. It takes a second if nobody has asked recently.
-func (s *Shared) Top(ctx context.Context, user *auth.User) (t wire.Top, err error) {
+func (ad *Admin) Top(ctx context.Context, user *auth.User) (t wire.Top, err error) {
 	switch {
 	case !user.May(auth.Statistics) && !user.May(auth.ListClients):
 		return t, wire.NewError(wire.PermissionDenied, "top requires permission to run INFO or CLIENT LIST")
-	case s.QueryTop != nil:
-		answers := s.queryAll(ctx, wire.TopQuery{})
+	case ad.process.QueryTop != nil:
+		answers := ad.queryAll(ctx, wire.TopQuery{})
 		measuring := slices.ContainsFunc(answers, func(a wire.TopAnswer) bool { return a.Measuring })
 		if measuring && timeutil.Sleep(ctx, top.WarmUp) {
-			answers = s.queryAll(ctx, wire.TopQuery{})
+			answers = ad.queryAll(ctx, wire.TopQuery{})
 		}
 		t = top.Merge(answers)
-	case s.Cluster == nil:
+	case ad.process.Cluster == nil:
 		return t, wire.ErrAdminOp
 	default:
-		if err := s.versionGate().Check("top through a router", clusterversion.V6); err != nil {
+		if err := ad.process.versionGate().Check("top through a router", clusterversion.V6); err != nil {
 			return t, wire.NewError(wire.Unsupported, err.Error())
 		}
-		body, err := s.Cluster.Admin(ctx, wire.AdminRequest{Op: wire.AdminTop})
+		body, err := ad.process.Cluster.Admin(ctx, wire.AdminRequest{Op: wire.AdminTop})
 		if err == nil {
 			err = json.Unmarshal(body, &t)
 		}
@@ -124,8 +124,8 @@ func (s *Shared) Top(ctx context.Context, user *auth.User) (t wire.Top, err erro
 
 // DisconnectClient closes a client's connections to all nodes and routers. It returns their number,
 // and the servers that did not confirm. The caller must have checked the user's permissions.
-func (s *Shared) DisconnectClient(ctx context.Context, client wire.ClientGroup) (closed int, missed []wire.TopServer) {
-	for _, a := range s.queryAll(ctx, wire.TopQuery{Disconnect: &client}) {
+func (ad *Admin) DisconnectClient(ctx context.Context, client wire.ClientGroup) (closed int, missed []wire.TopServer) {
+	for _, a := range ad.queryAll(ctx, wire.TopQuery{Disconnect: &client}) {
 		closed += a.Disconnected
 		if a.Servers[0].Unknown != "" {
 			missed = append(missed, a.Servers[0])

@@ -162,7 +162,7 @@ func (c *Conn) Settle() {
 		}
 		// Queue.Open counts the requests in flight. A paused session may still have input to
 		// process, unless it is closing.
-		if c.Session.Queue.Open == 0 && (!c.Session.Paused || c.Session.Closing) {
+		if c.Session.Queue.Open == 0 && (!c.Session.Paused() || c.Session.Closing()) {
 			return
 		}
 		if c.Session.CanResume() {
@@ -179,7 +179,7 @@ func (c *Conn) Settle() {
 			}
 		case <-expired:
 			c.T.Fatalf("timed out with %d requests in flight (session paused: %v)",
-				c.Session.Queue.Open, c.Session.Paused)
+				c.Session.Queue.Open, c.Session.Paused())
 		}
 	}
 }

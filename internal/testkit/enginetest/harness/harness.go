@@ -210,7 +210,7 @@ func (h *Harness) assemble(o Options, clock func() time.Time) {
 	h.T.Cleanup(func() {
 		h.Server.Cancel()
 		h.Server.Background.Wait()
-		h.Server.Hub.Close()
+		h.Server.Messaging.Hub.Close()
 		h.Engine.Close()
 	})
 }
@@ -240,7 +240,9 @@ func (h *Harness) KeyIn(partition int) string {
 // AwaitBlocked waits until exactly n clients are blocked.
 func (h *Harness) AwaitBlocked(n int64) {
 	h.T.Helper()
-	suite.Eventually(h.T, fmt.Sprint(n, " blocked clients"), func() bool { return h.Server.BlockedClients.Load() == n })
+	suite.Eventually(h.T, fmt.Sprint(n, " blocked clients"), func() bool {
+		return h.Server.Stats.BlockedClients.Load() == n
+	})
 }
 
 // AwaitScripts waits until exactly n scripts are running.

@@ -47,7 +47,7 @@ func (t *transport) Read(p []byte) (int, error) {
 func (t *transport) nextReply() error {
 	c := t.conn
 	for c.Settle(); len(c.out) == 0; c.Settle() {
-		if c.Session.Closing {
+		if c.Session.Closing() {
 			return io.EOF
 		}
 		select {
