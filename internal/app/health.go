@@ -24,7 +24,7 @@ func (p *ports) addServerProbes() {
 
 // addNodeProbes adds the probes that only a node has. The node must have loaded its data.
 func (n *Node) addNodeProbes() {
-	front := reporting.FrontEnd{Paused: n.server.Paused, BufferRejections: &n.server.BufferRejections}
+	front := reporting.FrontEnd{Paused: n.server.Paused, BufferRejections: &n.server.Buffers.Rejections}
 	n.monitor.Add(n.node.Status().WriteProbe(front))
 	n.monitor.Add(n.node.Status().EventProbe())
 	n.monitor.Add(n.archiveProbe())

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -23,9 +24,13 @@ type Reply struct {
 	// W receives the RESP reply, including any errors returned by commands. For a native operation,
 	// it receives the frame body. The backend appends to W.Buf.
 	W *resp.Writer
+	// Lease pays for the request's working memory and for the growth of W. Whoever owns the Reply
+	// owns the lease, and the connection closes it once the reply is in the output.
+	Lease *budget.Lease
 	// Err is set if the request was not executed or its outcome is unknown. In that case, W
 	// contains no part of this reply. Use RESPError or StatusOf to convert the error for the
-	// client.
+	// client. If Execute returns false, Err may be a budget.Short. The connection then waits for
+	// the memory and executes the request again, with the grant on Lease.
 	Err error
 	// Position is the position in this node's log of the newest write that the reply reflects. The
 	// reply must not be sent until the log is safe up to that position, meaning as durable as the
@@ -94,7 +99,7 @@ const SmallReplyBytes = 1 << 10
 
 // PromptReplyBytes is the reply size up to which a read is never delayed by a shortage of buffer
 // memory.
-const PromptReplyBytes = 16 << 10
+const PromptReplyBytes = budget.Prompt
 
 // MaxBufferWait is how long a request waits for buffer memory before it fails without being
 // executed. Clients that have stopped reading are disconnected much sooner, so only clients that
@@ -104,7 +109,9 @@ const MaxBufferWait = 30 * time.Second
 // Charge counts a large deferred reply against buffer-limit. This is necessary because many such
 // replies can accumulate before the first one is sent.
 func (r *Reply) Charge(client Client) {
-	if len(r.W.Buf) > SmallReplyBytes {
+	if r.W.Lease() != nil {
+		r.W.Charge()
+	} else if len(r.W.Buf) > SmallReplyBytes {
 		client.ChargeOutput(&r.Charged, cap(r.W.Buf))
 	}
 }

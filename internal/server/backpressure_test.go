@@ -101,7 +101,7 @@ func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 		p.Commit(inFlight)
 		values += strings.Count(c.Ready(), fmt.Sprintf("$%d\r\n", size))
 	}
-	if held := h.Server.Unsent.Load(); held != 0 {
+	if held := h.Server.Buffers.Leased(); held != 0 {
 		t.Errorf("Unsent = %d bytes after all replies were read, want 0", held)
 	}
 

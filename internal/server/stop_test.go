@@ -198,7 +198,7 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 					grant()
 					suite.Eventually(t, "the output is full", func() bool {
 						if name == "resp" { // RESP reads wait in the input buffer
-							return h.Server.Unsent.Load() > 0
+							return h.Server.Buffers.Leased() > 0
 						}
 						return h.Server.Stats.InFlight.Load() < gets && h.Server.Stats.InFlight.Load() > 0
 					})

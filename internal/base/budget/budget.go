@@ -1,10 +1,8 @@
 package budget
 
 import (
-	"sync"
 	"sync/atomic"
-
-	"github.com/prakashpandey/vegadb/internal/base/footprint"
+	"time"
 )
 
 // Small is the maximum number of bytes that an Account can hold and still draw on the reserve.
@@ -27,19 +25,46 @@ const Small = 64 << 10
 //   - Base is the amount that buffers may use even if the stored data has to shrink to provide it.
 type Budget struct {
 	limit, base func() int64
-	process     *footprint.Budget // tracks all of the process's memory; nil if only limit applies
+	process     Process
 	used        atomic.Int64
+	queue       queue
+
+	// Rejections counts the requests that have failed because memory was short.
+	Rejections atomic.Uint64
 
 	// Pool is the share of the budget used for client state that outlives a request, such as
 	// connections and subscriptions.
 	Pool Pool
 }
 
+// Process tracks all of a process's memory. *footprint.Budget implements and documents it.
+type Process interface {
+	MaxData() int64
+	Headroom() int64
+	MinBufferCapacity() int64
+	BufferCapacity(base int64) int64
+	TrackBuffers(reserved func() int64) (stop func())
+}
+
+// unlimited is the Process of a Budget to which only its limit applies.
+type unlimited struct{}
+
+const plenty = 1 << 60
+
+func (unlimited) MaxData() int64                   { return plenty }
+func (unlimited) Headroom() int64                  { return plenty }
+func (unlimited) MinBufferCapacity() int64         { return plenty }
+func (unlimited) BufferCapacity(int64) int64       { return plenty }
+func (unlimited) TrackBuffers(func() int64) func() { return func() {} }
+
 // New returns an empty budget. The limit function returns the current limit in bytes. It is called
 // on every charge, so it must be fast.
 func New(limit func() int64) *Budget {
-	b := &Budget{limit: limit, base: limit}
+	b := &Budget{limit: limit, base: limit, process: unlimited{}}
+	b.queue.created = time.Now()
 	b.Pool.budget = b
+	b.queue.budget = b
+	b.queue.changed = make(chan struct{}, 1)
 	return b
 }
 
@@ -48,7 +73,7 @@ func (b *Budget) Limit() int64 { return b.limit() }
 
 // Within registers b with the process-wide memory budget, and returns a function that unregisters
 // it. The base function supplies the value for Base. Within must be called before any other method.
-func (b *Budget) Within(process *footprint.Budget, base func() int64) (unregister func()) {
+func (b *Budget) Within(process Process, base func() int64) (unregister func()) {
 	b.process = process
 	b.base = base
 	return process.TrackBuffers(b.Used)
@@ -96,10 +121,15 @@ func (b *Budget) Take(n int) bool { return b.takeUpTo(int64(n), b.unreserved()) 
 
 // Add charges n bytes even if that exceeds the limit. Use it for memory that has already been
 // allocated.
-func (b *Budget) Add(n int) { b.used.Add(int64(n)) }
+func (b *Budget) Add(n int) {
+	b.used.Add(int64(n))
+	if n < 0 {
+		b.queue.wake()
+	}
+}
 
 // Give releases n bytes previously charged by Take or Add.
-func (b *Budget) Give(n int) { b.used.Add(-int64(n)) }
+func (b *Budget) Give(n int) { b.Add(-n) }
 
 // unreserved returns the capacity minus the reserve for small accounts. The reserve is one eighth
 // of the capacity not held by the Pool.
@@ -120,65 +150,4 @@ func (b *Budget) takeUpTo(n, limit int64) bool {
 			return true
 		}
 	}
-}
-
-// Account tracks the share of a Budget held by one connection or script. Open must be called before
-// it is used. An Account is safe for concurrent use, and its mutex comes last in every lock order.
-type Account struct {
-	budget *Budget
-	mu     sync.Mutex
-	held   atomic.Int64 // written only while holding mu
-	closed bool         // guarded by mu
-}
-
-// Open initializes a as an empty account that charges b.
-func (a *Account) Open(b *Budget) { a.budget = b }
-
-// Held returns the number of bytes currently charged to the account.
-func (a *Account) Held() int64 { return a.held.Load() }
-
-// Take charges n bytes if they fit, and reports whether it did so. The account may use the reserve
-// if it will hold at most Small bytes afterward. Take always fails on a closed account.
-func (a *Account) Take(n int) bool { return a.take(n, false) }
-
-// TakeReserve is like Take but may use the reserve regardless of the account's size.
-func (a *Account) TakeReserve(n int) bool { return a.take(n, true) }
-
-func (a *Account) take(n int, useReserve bool) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	limit := a.budget.unreserved()
-	if useReserve || int64(n) <= Small-a.held.Load() {
-		// The capacity may have shrunk below the bytes already in use. Allow up to half of the
-		// process's headroom (the memory that stored data may not use) on top of it, so that small
-		// requests still succeed.
-		limit = min(a.budget.Limit(), a.budget.Capacity()+a.budget.process.Headroom()/2)
-	}
-	if a.closed || !a.budget.takeUpTo(int64(n), limit) {
-		return false
-	}
-	a.held.Add(int64(n))
-	return true
-}
-
-// Add charges n bytes even if that exceeds the limit. Use it for memory that has already been
-// allocated.
-func (a *Account) Add(n int) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if !a.closed {
-		a.held.Add(int64(n))
-		a.budget.Add(n)
-	}
-}
-
-// Give releases n bytes previously charged by Take or Add.
-func (a *Account) Give(n int) { a.Add(-n) }
-
-// Close releases all bytes held by the account. Later calls to Add and Give have no effect.
-func (a *Account) Close() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.closed = true
-	a.budget.used.Add(-a.held.Swap(0))
 }

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 )
 
 // A Writer appends RESP replies to Buf using protocol version Proto, which is 2 or 3. For types
@@ -11,18 +13,25 @@ import (
 // len(w.Buf) beforehand and pass it to Truncate.
 //
 // BeginLimit can bound the size of a reply. Once the bound is exceeded, strings and headers are
-// counted instead of stored; see Limit.
+// counted instead of stored; see Limit. A Writer from NewWriter charges its buffer to a Lease.
 type Writer struct {
 	Buf   []byte
 	Proto int
 	limit *Limit // set by BeginLimit; nil if there is no limit
+
+	lease   *budget.Lease // pays for Buf; nil if nobody does
+	charged int           // bytes that lease has paid
+	attempt attempt
 }
 
 // OK writes +OK, the reply for a command that has no result.
-func (w *Writer) OK() { w.put("+OK\r\n") }
+func (w *Writer) OK() { w.short("+OK\r\n") }
 
 // Simple writes a simple string. s must not contain CR or LF.
 func (w *Writer) Simple(s string) {
+	if w.mayNotFit(len(s)) && w.growOrSkip(1+len(s)+2) {
+		return
+	}
 	w.put("+")
 	w.put(s)
 	w.crlf()
@@ -82,19 +91,19 @@ func (w *Writer) BulkInt(v int64) {
 // Null writes a null string, which indicates a missing value.
 func (w *Writer) Null() {
 	if w.Proto >= 3 {
-		w.put("_\r\n")
+		w.short("_\r\n")
 		return
 	}
-	w.put("$-1\r\n")
+	w.short("$-1\r\n")
 }
 
 // NullArray writes a null array.
 func (w *Writer) NullArray() {
 	if w.Proto >= 3 {
-		w.put("_\r\n")
+		w.short("_\r\n")
 		return
 	}
-	w.put("*-1\r\n")
+	w.short("*-1\r\n")
 }
 
 // Array writes an array header. The caller must then write n values.
@@ -128,9 +137,9 @@ func (w *Writer) aggregate(kind byte, n int) {
 func (w *Writer) Bool(v bool) {
 	switch {
 	case w.Proto >= 3 && v:
-		w.put("#t\r\n")
+		w.short("#t\r\n")
 	case w.Proto >= 3:
-		w.put("#f\r\n")
+		w.short("#f\r\n")
 	case v:
 		w.Int(1)
 	default:
@@ -155,7 +164,7 @@ func (w *Writer) DoubleText(digits []byte) {
 		return
 	}
 	w.put(",")
-	w.Raw(digits)
+	w.Buf = append(w.Buf, digits...)
 	w.crlf()
 }
 
@@ -223,6 +232,9 @@ func (w *Writer) BigNumber(digits string) {
 		w.BulkString(digits)
 		return
 	}
+	if w.mayNotFit(len(digits)) && w.growOrSkip(1+len(digits)+2) {
+		return
+	}
 	w.put("(")
 	w.put(digits)
 	w.crlf()
@@ -236,7 +248,11 @@ func (w *Writer) Verbatim(format, text string) {
 		return
 	}
 	// The length includes the three-letter format and the colon.
-	w.header('=', int64(len(text))+4)
+	size := len(text) + 4
+	if w.mayNotFit(size) && w.growOrSkip(headerSize(int64(size))+size+2) {
+		return
+	}
+	w.header('=', int64(size))
 	w.put(format[:3])
 	w.put(":")
 	w.put(text)
@@ -246,6 +262,10 @@ func (w *Writer) Verbatim(format, text string) {
 // Error writes an error reply, replacing CR and LF with spaces. The message may quote client input,
 // which could otherwise be used to forge another reply.
 func (w *Writer) Error(e *Error) {
+	// A Limit does not suppress an error, so that a command can still tell that it has failed.
+	if size := len(e.Code) + len(e.Text) + len("- \r\n"); w.mayNotFit(size) && !w.grow(size, math.MaxInt) {
+		return
+	}
 	w.put("-")
 	w.errorText(e.Code)
 	w.put(" ")
@@ -272,7 +292,22 @@ func (w *Writer) errorText(s string) {
 }
 
 // Raw appends bytes that are already encoded, such as another node's reply.
-func (w *Writer) Raw(encoded []byte) { w.Buf = append(w.Buf, encoded...) }
+func (w *Writer) Raw(encoded []byte) {
+	if w.Reserve(len(encoded)) {
+		w.Buf = append(w.Buf, encoded...)
+	}
+}
+
+// Reserve makes room for n bytes that the caller will append to Buf itself. If it returns false,
+// the bytes have been counted as part of a reply that is lost, and must not be appended.
+func (w *Writer) Reserve(n int) bool { return !w.mayNotFit(n) || !w.growOrSkip(n) }
+
+// short writes a complete value of a few bytes.
+func (w *Writer) short(value string) {
+	if w.Reserve(len(value)) {
+		w.put(value)
+	}
+}
 
 // Truncate discards all but the first length bytes of Buf.
 func (w *Writer) Truncate(length int) { w.Buf = w.Buf[:length] }

@@ -305,10 +305,10 @@ func (b *blocked) handleReply(reply *request.Reply) (again bool) {
 	}
 	switch {
 	case b.done:
-	case request.IsBusy(reply.Err):
+	case request.MustRetry(reply.Err):
 		b.retry = true
 		b.beginWaiting()
-		b.s.conn.AfterBusy(func() { b.signal(eventWoken) })
+		b.s.conn.WhenRetryable(func() { b.signal(eventWoken) })
 	case reply.Err != nil:
 		b.fail(reply.Err)
 	case isNull && len(b.untried) > 0:
@@ -382,6 +382,7 @@ func (b *blocked) timeOut() {
 func (b *blocked) finish(served bool) {
 	s := b.s
 	b.done = true
+	s.conn.AbandonRetry()
 	b.waiter.Leave(served)
 	s.blocked.Store(nil)
 	if b.timer != nil {

@@ -44,6 +44,9 @@ func (s *frontEnd) RunPostponed() bool {
 	s.execute(spec, args, err)
 	if !conn.Postponed() {
 		s.retrying = false
+		if s.blocked.Load() == nil {
+			conn.AbandonRetry()
+		}
 		s.pausedScripts = scriptsUnchecked
 		s.conn.EndWaitForUnpause()
 	}

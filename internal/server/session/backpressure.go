@@ -52,7 +52,7 @@ func (s *Shared) ReplyMustWait(bytes int) bool {
 // help when something other than replies is using the memory. This guarantees that a full node can
 // still be drained.
 func (s *Shared) isShortOfBuffers(bytes, promised int) bool {
-	replies := s.Unsent.Load() + int64(promised)
+	replies := s.Buffers.Leased() + int64(promised)
 	switch {
 	case replies <= request.PromptReplyBytes: // the common case
 		return false
@@ -181,7 +181,7 @@ func (s *Session) admitWrite(r *request.Request) (estimate int, ok bool) {
 	// A standalone node produces one reply at a time, so each write already sees the memory used by
 	// the previous reply. In a cluster, many writes can be in flight before the first reply exists.
 	isStandalone := s.Engine != nil && !s.Engine.InCluster()
-	if isStandalone && shared.Unsent.Load() <= request.PromptReplyBytes {
+	if isStandalone && shared.Buffers.Leased() <= request.PromptReplyBytes {
 		return noEstimate, true
 	}
 	if shared.Engine != nil && s.Ready {
@@ -241,15 +241,12 @@ func (s *Session) delayForBuffers(isWrite bool) error {
 	// unordered is false for RESP connections, and true for the native binary protocol.
 	if !s.unordered && (s.hasLeft() || s.Now-d.since >= request.MaxBufferWait.Milliseconds()) {
 		d.since = 0
-		s.Shared.BufferRejections.Add(1)
+		s.Shared.Buffers.Rejections.Add(1)
 		full, _ := s.Shared.bufferErrors()
 		return full
 	}
 	return request.ErrBuffersShort
 }
-
-// RetryDelay is how long a request waits before it is retried on a busy backend.
-const RetryDelay = time.Millisecond
 
 // AfterBusy arranges for wake to be called on another goroutine when the request that just failed
 // with a Busy error may be retried.
@@ -269,7 +266,7 @@ func (s *Shared) closeStalledReaders(now int64) {
 	// have had to wait, also bring unsent replies down to their guaranteed quarter.
 	shortfall := max(s.excess(), -s.Budget.Available())
 	if s.repliesWaited.Swap(false) {
-		shortfall = max(shortfall, s.Unsent.Load()-s.Buffers.RequestCapacity()/4)
+		shortfall = max(shortfall, s.Buffers.Leased()-s.Buffers.RequestCapacity()/4)
 	}
 	isLow := s.LowOnBuffers()
 	if shortfall <= 0 && !isLow {

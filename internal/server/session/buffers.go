@@ -91,7 +91,7 @@ func (s *Shared) TakeBuffers(account *budget.Account, n int) error {
 	case !freed && newTotal > max(s.Buffers.Base(), s.Buffers.RequestCapacity())/2 && !freeingSoon:
 		return tooSmall // a retry is unlikely to succeed
 	}
-	s.BufferRejections.Add(1)
+	s.Buffers.Rejections.Add(1)
 	return full
 }
 
@@ -105,7 +105,7 @@ func (s *Shared) evictAbove(threshold, shortfall int64) bool {
 	for _, ses := range s.Connections.Open() {
 		// Connections that are already closing or evicted will free their memory soon, so they
 		// reduce the shortfall.
-		switch held := ses.Account.Held() - ses.replyBytes.Load(); {
+		switch held := ses.Account.Held() - ses.Account.Leased(); {
 		case ses.Disconnecting.Load():
 			shortfall -= ses.Account.Held()
 		case ses.evicted.Load():

@@ -92,7 +92,7 @@ func (s *Session) nextOutput(drained bool) []byte {
 		// A waiting subscriber must not hold on to the empty buffer that the driver lent it.
 		s.Out.Buf = nil
 	}
-	if s.Memory.Charged > 0 || s.Memory.output > 0 {
+	if s.Memory.Charged > 0 || s.Out.Charged() > 0 {
 		s.Memory.Recount() // from here on, the driver charges for the output
 	}
 	if len(s.Gate.late) > 0 {

@@ -13,7 +13,6 @@ type Memory struct {
 	Request int // the request being executed
 	waiting int // requests that are waiting for their replies
 	buffers int // the session's own buffers, as of the last call to Needed
-	output  int // the part of buffers that is output; included in Shared.Unsent
 	Charged int // amount charged to the account for the above and the transaction
 }
 
@@ -54,21 +53,13 @@ func (m *Memory) Needed() int {
 	parser, transaction := s.FrontEnd.Memory()
 	m.buffers = cap(s.input.buf) + parser + s.Queue.freeCount*pendingReplyBytes + s.State.BackendBytes
 	m.countOutput()
-	m.buffers += m.output
 	return m.Request + m.waiting + m.buffers + transaction - freeBytes
 }
 
-// countOutput includes a large output buffer in the total of unsent replies, until the driver takes
-// the buffer.
+// countOutput charges for a large output buffer, until the driver takes the buffer.
 func (m *Memory) countOutput() {
-	s := m.session
-	size := len(s.Out.Buf)
-	if size <= freeBytes || s.Closed() {
-		size = 0
-	}
-	if size != m.output {
-		s.countReplies(size - m.output)
-		m.output = size
+	if out := &m.session.Out; len(out.Buf) > freeBytes || out.Charged() > 0 {
+		out.Charge()
 	}
 }
 

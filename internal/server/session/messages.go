@@ -129,7 +129,7 @@ const (
 // encodeMessages encodes and returns the next piece of the messages in d.
 func (s *Session) encodeMessages(d *delayedReplies) []byte {
 	limit := largePiece
-	if unsent := s.Shared.Unsent.Load(); unsent > largePiece && unsent > s.Shared.Buffers.RequestCapacity()/8 {
+	if unsent := s.Shared.Buffers.Leased(); unsent > largePiece && unsent > s.Shared.Buffers.RequestCapacity()/8 {
 		limit = smallPiece
 	}
 	w := &s.Out // empty, but may hold a buffer lent by the driver

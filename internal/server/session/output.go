@@ -26,17 +26,9 @@ func (e *OutputError) Error() string {
 // total.
 func (s *Session) ChargeOutput(charged *int, size int) {
 	if *charged != size {
-		s.Account.Add(size - *charged)
-		s.countReplies(size - *charged)
+		s.Account.AddLeased(size - *charged)
 		*charged = size
 	}
-}
-
-// countReplies adds n, which may be negative, to the connection's and the server's totals of unsent
-// reply bytes.
-func (s *Session) countReplies(n int) {
-	s.replyBytes.Add(int64(n))
-	s.Shared.Unsent.Add(int64(n))
 }
 
 // CheckOutput closes the connection if the client has left too much output unread, and maintains

@@ -45,7 +45,6 @@ type Process struct {
 	// Buffers charges the memory of all connections and scripts against buffer-limit. Memory that
 	// belongs to a single connection is charged through Session.Account.
 	Buffers *budget.Budget
-	Unsent  atomic.Int64 // bytes of unsent replies; included in Buffers
 
 	Background sync.WaitGroup
 	Ctx        context.Context // context for background work

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/buffers"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -28,12 +29,14 @@ type PendingReply struct {
 	Next *PendingReply // next in the session's queue or free list
 
 	Reply request.Reply
-	Buf   resp.Writer // target of Reply.W, unless a read writes directly to the output
+	Buf   resp.Writer  // target of Reply.W, unless a read writes directly to the output
+	lease budget.Lease // target of Reply.Lease
 
 	Done        bool // ready to be sent after all earlier replies
 	Muted       bool // the client does not want the reply
 	cost        int  // memory charged for the request; see Charge
 	queuedBytes int  // size of the reply while it waits behind earlier ones
+	parked      int  // its memory during that time
 	reserved    int  // the part of estimate that has been charged
 	estimate    int  // expected size of the reply; see admitWrite
 	Began       time.Time
@@ -66,9 +69,12 @@ func (w *PendingReply) Deliver() { w.s.Link.Deliver(w) }
 
 // reset prepares a pending reply for the next request.
 func (w *PendingReply) reset() {
-	buf := resp.Writer{Buf: w.Buf.Buf[:0], Proto: w.s.Out.Proto}
-	*w = PendingReply{s: w.s, Buf: buf, Note: w.Note, estimate: noEstimate}
+	buf := w.Buf.Buf[:0]
+	*w = PendingReply{s: w.s, Note: w.Note, estimate: noEstimate, lease: w.s.Account.Lease()}
+	w.Buf = resp.NewWriter(w.s.Out.Proto, &w.lease)
+	w.Buf.Buf = buf
 	w.Reply.W = &w.Buf
+	w.Reply.Lease = &w.lease
 	w.Reply.Owner = w
 }
 
@@ -78,11 +84,14 @@ type ReplyQueue struct {
 	Head, Tail  *PendingReply
 	Open        int  // number of requests awaiting a reply
 	QueuedBytes int  // size of the large replies waiting behind earlier ones
+	parked      int  // the memory of those replies
+	isParked    bool // the account knows about them; see reportParked
 	stalled     bool // Head is waiting for space in the output
 
-	spare     *PendingReply // returned by Client.Defer
-	Free      *PendingReply // finished pending replies, kept for reuse
-	freeCount int
+	spare         *PendingReply // returned by Client.Defer
+	spareHasGrant bool          // Defer has passed the current request's grant to spare
+	Free          *PendingReply // finished pending replies, kept for reuse
+	freeCount     int
 }
 
 // unusedReply returns a PendingReply from the free list, or allocates one if the list is empty.
@@ -171,11 +180,15 @@ func (s *Session) endPending(w *PendingReply) {
 	q := &s.Queue
 	q.Open--
 	q.QueuedBytes -= w.queuedBytes
+	q.parked -= w.parked
 	s.switched = s.switched && q.Open > 0
 	s.Shared.Stats.InFlight.Add(-1)
 	s.ChargeOutput(&w.Reply.Charged, 0)
 	s.reserve(w, 0)
 	w.Charge(-w.cost)
+	if w.lease.Active() {
+		w.lease.Close()
+	}
 	if cap(w.Buf.Buf) > request.SmallReplyBytes {
 		if w.Reply.Pooled {
 			buffers.Put(w.Buf.Buf)
@@ -235,6 +248,12 @@ func (s *Session) receive(w *PendingReply) {
 func (s *Session) MarkDone(w *PendingReply) {
 	w.Done = true
 	s.checkEstimate(w.estimate, len(w.Buf.Buf))
+	if len(w.Buf.Buf) > request.SmallReplyBytes && w.Reply.Charged == 0 && w != s.Queue.Head && w.lease.Used() == 0 {
+		w.Buf.Charge()
+	}
+	if w.lease.Spare() > 0 && !w.Reply.InOrder {
+		w.lease.Trim()
+	}
 	if w.Then != nil && !s.Closed() {
 		w.Then()
 	}
@@ -245,7 +264,6 @@ func (s *Session) MarkDone(w *PendingReply) {
 	case w.Reply.InOrder && s.unordered:
 		s.Queue.Push(w)
 	case s.isLargeFrame(w):
-		s.ChargeOutput(&w.Reply.Charged, cap(w.Buf.Buf))
 		s.Queue.Push(w)
 	// Other native replies need not wait for earlier ones.
 	case s.unordered:
@@ -273,8 +291,24 @@ func (s *Session) chargeQueuedReply(w *PendingReply) {
 	}
 	w.queuedBytes = len(w.Buf.Buf)
 	s.Queue.QueuedBytes += w.queuedBytes
-	s.ChargeOutput(&w.Reply.Charged, w.queuedBytes)
+	w.parked = w.lease.Held() + w.Reply.Charged
+	s.Queue.parked += w.parked
+	s.reportParked()
 	s.limitOutput(s.Queue.QueuedBytes)
+}
+
+// reportParked tells the budget how much memory is stuck behind the first pending request, which may
+// itself be waiting for memory.
+func (s *Session) reportParked() {
+	q := &s.Queue
+	switch {
+	case q.parked > budget.Prompt && q.Head != nil:
+		q.isParked = true
+		s.Account.Park(q.parked, &q.Head.lease)
+	case q.isParked:
+		q.isParked = false
+		s.Account.Park(0, nil)
+	}
 }
 
 // Drain moves the finished replies at the front of the queue to the output. It also executes
@@ -305,6 +339,9 @@ func (s *Session) Drain() {
 		}
 		q.pop()
 		s.emit(w, start)
+	}
+	if q.isParked {
+		s.reportParked()
 	}
 	if s.Closed() {
 		q.takeTurn()
@@ -348,6 +385,7 @@ func (s *Session) emit(w *PendingReply, start int) {
 		s.NoteReply(&w.Reply)
 		if len(s.Out.Buf) == 0 && w.becomesOutput(s.Out.Buf) {
 			s.Out.Buf, w.Buf.Buf = w.Buf.Buf, nil
+			s.Out.Charge()
 		}
 		s.Out.Raw(w.Buf.Buf)
 		failed = s.FrontEnd.FinishReply(w, start)

@@ -70,6 +70,7 @@ func (s *Shared) RunReaper() {
 		s.trimPool()
 		s.Messaging.Hub.Shrink()
 		s.reclaimBorrowed()
+		s.Buffers.CapacityChanged()
 		s.ReapAll(s.NowMs())
 		s.Messaging.CheckLeaders()
 		s.Stats.Rates.Update(&s.Stats.Counters)
@@ -98,6 +99,9 @@ func (cs *Connections) Reap(ses *Session, now int64) {
 	status := &ses.Status
 	if !status.LoggedIn.Load() && !cs.process.Users.Known() {
 		status.excusedMs.Store(now - status.OpenedAt) // logins are not possible yet
+	}
+	if timedOut(status.OutSince.Load(), slowAfterMs*time.Millisecond) {
+		ses.setFast(false)
 	}
 	mayIdle := status.Subscribed.Load() || status.pending.Load() || ses.State.FromNode
 	// A client that receives messages may be busy for any length of time, as in Redis. It is limited

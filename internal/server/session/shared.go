@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
@@ -27,7 +28,6 @@ type Shared struct {
 	NewRESP, NewNative func(*Session) FrontEnd
 	DescribeClient     func(*Session) string // returns a CLIENT LIST line
 
-	BufferRejections atomic.Uint64 // requests rejected because Buffers was exhausted
 	bufferQueue      bufferQueue
 	repliesWaited    atomic.Bool  // a request has waited for memory since the last reaper pass
 	reserved         atomic.Int64 // the sum of PendingReply.reserved
@@ -126,7 +126,11 @@ func (s *Shared) newSession(l Link, from, to netip.AddrPort, traffic *metrics.Co
 	ses.Account.Open(s.Buffers)
 	ses.Meter.Counts = &s.Stats.Counters
 	ses.Meter.Traffic = traffic
-	ses.Out.Proto = 2
+	ses.lease = ses.Account.Lease()
+	ses.output = ses.Account.Lease()
+	ses.unsent = ses.Account.Lease()
+	ses.Reply.Lease = &ses.lease
+	ses.Out = resp.NewWriter(2, &ses.output)
 	if s.Engine != nil {
 		ses.Engine = s.Engine.Connect(backendClient{ses})
 		ses.Backend = loadingBackend{shared: s}

@@ -52,7 +52,7 @@ func (s *Stats) Snapshot() metrics.Stats {
 	st := s.Counters.Stats()
 	st.Addr = s.process.Addr.Load().String()
 	st.BudgetBytes, st.FootprintBytes = s.process.Budget.Report()
-	st.OutputBytes = s.process.Unsent.Load()
+	st.OutputBytes = s.process.Buffers.Leased()
 	st.Blocked = s.CountBlocked()
 	st.PubSubFailing = s.pubSubFailing()
 	if s.process.Engine != nil {

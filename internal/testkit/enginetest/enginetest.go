@@ -129,12 +129,14 @@ type Client struct {
 
 	data  *dataset.Dataset
 	state request.ClientState
+	lease budget.Lease
 }
 
 // NewClient returns a Client for the given dataset.
 func NewClient(data *dataset.Dataset) *Client {
 	c := &Client{data: data, Delivered: make(chan *request.Reply, 1024)}
 	c.Account.Open(data.Buffers)
+	c.lease = c.Account.Lease()
 	return c
 }
 
@@ -188,7 +190,9 @@ func (c *Client) Finish(*partition.Partition) { c.Finished++ }
 
 // Defer implements request.Client.
 func (c *Client) Defer() *request.Reply {
-	out := NewReply()
+	lease := new(c.Account.Lease())
+	c.lease.PassGrant(lease)
+	out := &request.Reply{W: new(resp.NewWriter(2, lease)), Lease: lease}
 	out.Owner = deliverFunc(func() { c.Delivered <- out })
 	return out
 }
@@ -202,6 +206,7 @@ func (deliver deliverFunc) Deliver() { deliver() }
 // The remaining methods implement request.Client.
 
 func (c *Client) State() *request.ClientState                          { return &c.state }
+func (c *Client) Lease() *budget.Lease                                 { return &c.lease }
 func (c *Client) Take(n int) bool                                      { return c.Account.Take(n) }
 func (c *Client) Give(n int)                                           { c.Account.Give(n) }
 func (*Client) ChargeOutput(*int, int)                                 {}

@@ -1,0 +1,131 @@
+package budget
+
+// This file contains the rules by which the queue divides memory among leases. All shares are
+// fractions of Budget.RequestCapacity, which this file calls the capacity.
+
+// pace describes how quickly an account's client reads large replies.
+type pace uint32
+
+const (
+	paceUnknown pace = iota
+	paceSlow
+	paceFast
+	paces // the number of paces
+)
+
+// These shares are in sixteenths of the capacity.
+const (
+	// leaseShare is what all leases may hold together. The rest is for input and small requests.
+	leaseShare = 12
+	// unprovenShare is what the clients that are not known to be fast may hold together.
+	unprovenShare = 6
+	// trialShare replaces unprovenShare for a request that is on trial.
+	trialShare = 9
+	// idleShare is the amount up to which other leases are ignored, so that a request that is
+	// larger than its share can run once it is nearly alone.
+	idleShare = 2
+	// guaranteedShare is what such a request receives even if input and caches have filled the
+	// budget. Waiting requests keep their input, so they could otherwise wait for each other.
+	guaranteedShare = 8
+)
+
+// usage is a snapshot of the budget, in bytes.
+type usage struct {
+	capacity int64
+	free     int64 // what is left outside the reserve for small accounts; may be negative
+	// fast and unproven are the bytes leased to fast clients and to all other clients.
+	fast, unproven int64
+}
+
+func (q *queue) usage() usage {
+	return usage{
+		capacity: q.budget.RequestCapacity(),
+		free:     -q.budget.Shortfall(0),
+		fast:     q.leased[paceFast].Load(),
+		unproven: q.leased[paceUnknown].Load() + q.leased[paceSlow].Load(),
+	}
+}
+
+func (u usage) share(sixteenths int64) int64 { return u.capacity / 16 * sixteenths }
+
+// A claim is a lease's request for more memory.
+type claim struct {
+	held, more int64
+	pace       pace
+	onTrial    bool
+}
+
+func (q *queue) claimOf(l *Lease, n int) claim {
+	return claim{held: int64(l.Held()), more: int64(n), pace: l.account.loadPace()}
+}
+
+// fits reports whether the claim can be met, if it is its turn.
+func (c claim) fits(u usage) bool {
+	within := func(leased, share int64) bool {
+		return leased+c.more <= u.share(share) || leased-c.held <= u.share(idleShare)
+	}
+	total := u.fast + u.unproven
+	switch {
+	case c.onTrial && !within(u.unproven, trialShare):
+		return false
+	case c.pace != paceFast && !c.onTrial && !within(u.unproven, unprovenShare):
+		return false
+	case c.more <= u.free:
+		return within(total, leaseShare)
+	}
+	return total-c.held <= u.share(idleShare) && c.held+c.more <= u.share(guaranteedShare)
+}
+
+// breaksDeadlock reports whether l must be allowed to overdraw the budget. That is the case if
+// finished replies are parked behind its request, and the clients that it competes with hold hardly
+// anything else, so that waiting would not help. The grant itself ends that state, which limits the
+// overdraft to about one reply for fast clients and one for the others.
+func (c claim) breaksDeadlock(l *Lease, u usage) bool {
+	if l.account.parkedBehind.Load() != l {
+		return false
+	}
+	q := &l.account.budget.queue
+	moving := u.unproven - q.parked[paceUnknown].Load() - q.parked[paceSlow].Load()
+	if c.pace == paceFast {
+		moving = u.fast - q.parked[paceFast].Load()
+	}
+	return moving <= u.share(idleShare)
+}
+
+// mayGoOnTrial reports whether a request that joins the queue now may overtake the requests of other
+// unproven clients. While slow readers occupy their share, a new client could otherwise never show
+// that it is fast.
+func (q *queue) mayGoOnTrial(a *Account) bool {
+	return a.loadPace() == paceUnknown && q.leased[paceSlow].Load() > q.usage().share(idleShare)
+}
+
+// A barrier records which later requests must not overtake the requests that are waiting.
+type barrier struct{ fast, unproven bool }
+
+func (b barrier) stops(c claim) bool {
+	if c.pace == paceFast || c.onTrial {
+		return b.fast
+	}
+	return b.unproven
+}
+
+// add makes b hold back the clients whose memory c is waiting for. Fast clients are not held back
+// for a claim that only slow readers can satisfy, and nobody is held back for a claim that would
+// not fit even without any leases.
+func (b *barrier) add(c claim, u usage) {
+	u.free += u.fast
+	u.fast = 0
+	b.fast = b.fast || c.fits(u)
+	u.free += u.unproven
+	u.unproven = 0
+	b.unproven = b.unproven || c.fits(u)
+}
+
+// reserveSize returns the size of the reserve for operators, which comes on top of the shares.
+func (q *queue) reserveSize() int64 { return min(8<<20, q.budget.MinCapacity()/4) }
+
+// MaxLease returns the largest amount for which a request may wait.
+func (b *Budget) MaxLease() int64 {
+	largest := max(b.RequestCapacity(), min(b.Base(), b.Limit()))
+	return largest - largest/8
+}

@@ -1,0 +1,53 @@
+package request
+
+import (
+	"context"
+	"errors"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// WithMemory runs attempt, which writes a reply to w and has no other effect. Whenever lease is
+// refused memory, WithMemory discards the reply, waits, and runs attempt again. It blocks, so it is
+// for requests that have a goroutine of their own.
+//
+// attempt may charge working memory to lease, and need not give it back. It may stop at the first
+// refusal, with any result. Afterward, only the reply is still charged. If the result is an error,
+// the reply has been discarded.
+func WithMemory(ctx context.Context, w *resp.Writer, lease *budget.Lease, attempt func() error) error {
+	for {
+		other := lease.Used() - chargeOf(w, lease)
+		w.Begin(lease)
+		err := attempt()
+		if err == nil || lease.Err() != nil {
+			err = w.End()
+		} else {
+			w.Abandon()
+		}
+		lease.Shrink(lease.Used() - chargeOf(w, lease) - other)
+		lease.Trim()
+		short, isShort := errors.AsType[budget.Short](err)
+		if !isShort {
+			return err
+		}
+		if err := lease.Wait(ctx, short.Need); err != nil {
+			return err
+		}
+	}
+}
+
+// chargeOf returns the number of bytes that lease has paid for the buffer of w.
+func chargeOf(w *resp.Writer, lease *budget.Lease) int {
+	if w.Lease() != lease {
+		return 0
+	}
+	return w.Charged()
+}
+
+// MustRetry reports whether err, which Execute has reported, asks the connection to repeat the
+// request shortly. It does not unwrap err.
+func MustRetry(err error) bool {
+	_, isShort := err.(budget.Short)
+	return isShort || IsBusy(err)
+}
