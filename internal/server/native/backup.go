@@ -142,7 +142,8 @@ func (s *Service) forwardBackup(ctx context.Context, w *resp.Writer, body *wire.
 
 // pieceLimit returns the maximum number of file bytes in the reply to body.
 func (s *Service) pieceLimit(body *wire.BackupBody) uint32 {
-	return min(s.process.Limits.MaxFrame-wire.BackupPieceOverhead, maxBackupPiece, cmp.Or(body.MaxBytes, maxBackupPiece))
+	inFrame := s.process.Limits.MaxFrame - wire.BackupPieceOverhead
+	return min(inFrame, maxBackupPiece, cmp.Or(body.MaxBytes, maxBackupPiece))
 }
 
 // readBackup writes one piece of a partition's backup file to w.
