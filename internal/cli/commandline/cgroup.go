@@ -36,13 +36,23 @@ func numberAfter(text, prefix string) int64 {
 	return n
 }
 
-// limit returns the cgroup limit that a file contains, or 0 if there is no limit. Cgroup v2 writes
-// "max" for no limit, and cgroup v1 writes a huge number.
-func (read systemFiles) limit(name string) int64 {
-	if bytes := numberAfter(read.text(name), ""); bytes < 1<<60 {
+// limitAfter is like numberAfter for a cgroup's limit, and returns 0 if there is no limit. Cgroup v2
+// writes "max" for no limit, and cgroup v1 writes a huge number.
+func limitAfter(text, prefix string) int64 {
+	if bytes := numberAfter(text, prefix); bytes < 1<<60 {
 		return bytes
 	}
 	return 0
+}
+
+// hardLimit returns the memory limit of the cgroup in dir, or 0 if it has none. Cgroup v1 also
+// reports the limits of ancestors that a container cannot see, such as that of an ECS task.
+func (read systemFiles) hardLimit(dir string, layout cgroupLayout) int64 {
+	limit := limitAfter(read.text(path.Join(dir, layout.max)), "")
+	if layout.inherited == "" {
+		return limit
+	}
+	return lowestLimit(limit, limitAfter(read.text(path.Join(dir, "memory.stat")), layout.inherited))
 }
 
 // cgroupLayout holds the names that differ between cgroup v1 and v2.
@@ -50,6 +60,7 @@ type cgroupLayout struct {
 	mount            string
 	max, high, usage string // files; cgroup v1 has no equivalent of high
 	statPrefix       string // of the keys in memory.stat that include the descendants
+	inherited        string // the key in memory.stat for the ancestors' lowest limit; only in cgroup v1
 }
 
 // cgroups yields the directories of this process's memory cgroup and of its ancestors. Inside a
@@ -73,7 +84,7 @@ func (read systemFiles) cgroups() iter.Seq2[string, cgroupLayout] {
 			return false
 		}
 		v1 := cgroupLayout{
-			mount: "/sys/fs/cgroup/memory", statPrefix: "total_",
+			mount: "/sys/fs/cgroup/memory", statPrefix: "total_", inherited: "hierarchical_memory_limit ",
 			max: "memory.limit_in_bytes", usage: "memory.usage_in_bytes",
 		}
 		v2 := cgroupLayout{
@@ -92,12 +103,12 @@ func (read systemFiles) cgroups() iter.Seq2[string, cgroupLayout] {
 // cgroup, reaches 90% of its memory limit. The remaining 10% is headroom for other processes in the
 // cgroup, such as a server. The result is negative if usage is already above 90%.
 //
-// The page cache counts as free memory, but files in a tmpfs do not. If no cgroup has a limit,
-// limited is false.
+// The page cache counts as free memory, but files in a tmpfs do not. Only this cgroup's usage can
+// be compared with the limit of an invisible ancestor. If no cgroup has a limit, limited is false.
 func FreeMemory(readFile func(string) ([]byte, error)) (free int64, limited bool) {
 	files := systemFiles(readFile)
 	for dir, layout := range files.cgroups() {
-		limit := files.limit(path.Join(dir, layout.max))
+		limit := files.hardLimit(dir, layout)
 		if limit == 0 {
 			continue
 		}

@@ -32,6 +32,11 @@ func TestCeiling_IsTheLowestLimit(t *testing.T) {
 		// /docker/abc exists only on the host, so the limit is found at the root of the mount.
 		"container, version 1": {[]string{own, "4:memory:/docker/abc\n0::/docker/abc",
 			v1 + "memory.limit_in_bytes", mib512}, 512, 512, fromCgroupMax, true},
+		"limit above the container, version 1": {[]string{own, "4:memory:/ecs/task/container",
+			v1 + "memory.limit_in_bytes", "9223372036854771712",
+			v1 + "memory.stat", "rss 1\nhierarchical_memory_limit " + mib256}, 256, 256, fromCgroupMax, true},
+		"no limit above the container": {[]string{own, "4:memory:/",
+			v1 + "memory.stat", "hierarchical_memory_limit 9223372036854771712"}, 3712, 4096, fromMachine, false},
 		"both versions, lower in version 1": {[]string{own, "4:memory:/\n0::/",
 			v1 + "memory.limit_in_bytes", mib256, v2 + "memory.max", mib512}, 256, 256, fromCgroupMax, true},
 		"both versions, lower in version 2": {[]string{own, "4:memory:/\n0::/",

@@ -26,6 +26,12 @@ func TestFreeMemory_CountsOtherProcessesButNotThePageCache(t *testing.T) {
 			"/sys/fs/cgroup/memory/memory.usage_in_bytes": "990\n",
 			"/sys/fs/cgroup/memory/memory.stat":           "inactive_file 1\ntotal_inactive_file 40\n",
 		}, -50, true},
+		"version 1, limit above the container": {map[string]string{
+			"/proc/self/cgroup":                           "4:memory:/ecs/task/container\n",
+			"/sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
+			"/sys/fs/cgroup/memory/memory.usage_in_bytes": "990\n",
+			"/sys/fs/cgroup/memory/memory.stat":           "hierarchical_memory_limit 1000\ntotal_inactive_file 40\n",
+		}, -50, true},
 	} {
 		got, limited := FreeMemory(func(name string) ([]byte, error) { return []byte(c.files[name]), nil })
 		if got != c.want || limited != c.limited {

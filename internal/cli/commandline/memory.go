@@ -36,9 +36,9 @@ func readCeiling(files systemFiles) footprint.Ceiling {
 	c := footprint.Ceiling{Bytes: machine - systemReserve(machine), Source: fromMachine, Hard: machine}
 	var hard, high int64 // zero means no limit
 	for dir, layout := range files.cgroups() {
-		hard = lowestLimit(hard, files.limit(path.Join(dir, layout.max)))
+		hard = lowestLimit(hard, files.hardLimit(dir, layout))
 		if layout.high != "" {
-			high = lowestLimit(high, files.limit(path.Join(dir, layout.high)))
+			high = lowestLimit(high, limitAfter(files.text(path.Join(dir, layout.high)), ""))
 		}
 	}
 	c.Hard = lowestLimit(machine, hard)
