@@ -207,7 +207,7 @@ func (a *app) verifyArchive(ctx context.Context, r *archive.Reader, location str
 	objects, bytes := r.Size()
 	message := fmt.Sprintf("%s of cluster %s has no gaps and no corruption: %s, %s, %s; it ends with %s",
 		location, r.ClusterID[:status.ShortID], countOf(len(r.Ends), "partition"), countOf(objects, "object"),
-		byteSize(bytes), plan.Describe())
+		status.ByteSize(bytes), plan.Describe())
 	if r.Cold > 0 {
 		message += fmt.Sprintf("\nnot checked: %s in cold storage, which only earlier points in time need",
 			countOf(r.Cold, "object"))

@@ -162,7 +162,7 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 	took := a.since(begin)
 	message := fmt.Sprintf("%s with %s (%s) backed up to %s in %s\nchange feed position: %s",
 		countOf(m.Partitions, "partition"), countOf(m.Entries, "entry"),
-		byteSize(m.Bytes), dir, formatDuration(took), m.Position)
+		status.ByteSize(m.Bytes), dir, formatDuration(took), m.Position)
 	return a.printResult(message, map[string]any{
 		"dir":        dir.String(),
 		"cluster_id": m.ClusterID,
@@ -199,7 +199,7 @@ func (a *app) backupProgress(verb string) (show func(backup.Progress), stop func
 	stop = a.statusLine().update(func(elapsed time.Duration) string {
 		p := last.Load()
 		text := fmt.Sprintf("%d of %s %s, %s, %s/s", p.Partitions, countOf(p.Of, "partition"), verb,
-			byteSize(p.Bytes), byteSize(float64(p.Bytes)/max(elapsed.Seconds(), 0.001)))
+			status.ByteSize(p.Bytes), status.ByteSize(float64(p.Bytes)/max(elapsed.Seconds(), 0.001)))
 		return withProgress(text, float64(p.Partitions)/float64(max(p.Of, 1)), elapsed)
 	})
 	return func(p backup.Progress) { last.Store(&p) }, stop
@@ -234,7 +234,7 @@ time that is archived for all partitions.
 			message := fmt.Sprintf("%s of cluster %s, taken %s, is complete and correct: %s, %s, %s",
 				args[0], b.ClusterID[:status.ShortID],
 				b.Begun.Format(time.DateTime+" MST"), countOf(b.Partitions, "partition"),
-				countOf(b.Entries, "entry"), byteSize(b.Bytes))
+				countOf(b.Entries, "entry"), status.ByteSize(b.Bytes))
 			return a.printResult(message, map[string]any{
 				"dir":        args[0],
 				"cluster_id": b.ClusterID,

@@ -143,7 +143,7 @@ func drainText(v *view, n *wire.NodeStatus, total int, elapsed time.Duration) st
 	share := min(done/float64(max(total, 1)), 1)
 	text := fmt.Sprintf("%s of %s left", status.Thousands(n.Replicas), countOf(total, "replica"))
 	if rate > 0 {
-		text += ", " + byteSize(rate) + "/s"
+		text += ", " + status.ByteSize(rate) + "/s"
 	}
 	text = withProgress(text, share, elapsed)
 	if v.Status.Paused {

@@ -62,7 +62,7 @@ func (v *view) summaryText(s layout, h status.Health) string {
 	if !allLed {
 		counted = "an unknown number of keys" // only leaders report the size of a partition
 	}
-	data := fmt.Sprintf("%s, %s of memory", counted, byteSize(bytes))
+	data := fmt.Sprintf("%s, %s of memory", counted, status.ByteSize(bytes))
 	if v.Standalone() {
 		fmt.Fprintf(&out, "  1 node, %s; %s; cluster version %d\n", partitions, data, st.PeerProtocol)
 	} else {
@@ -118,7 +118,7 @@ func (v *view) nodesTable(l layout, now time.Time) string {
 		zones = zones || n.Zone != ""
 		joined = joined || n.Joined > 0
 		keys := compactCount(n.Keys)
-		memory := byteSize(n.Bytes)
+		memory := status.ByteSize(n.Bytes)
 		lag := compactCount(int64(n.AppliedLag))
 		if n.Absent() {
 			// These figures are reported by the node itself, so they are unknown.
@@ -223,7 +223,7 @@ func (v *view) partitionsTable(l layout, partitions []*wire.PartitionStatus) str
 	for _, p := range partitions {
 		row := plainCells(strconv.Itoa(p.Number), status.Slots(p),
 			v.nameOr(p.Leader, "–"), strconv.FormatUint(p.Term, 10),
-			compactCount(p.Keys), byteSize(p.Bytes), v.followers(p), "")
+			compactCount(p.Keys), status.ByteSize(p.Bytes), v.followers(p), "")
 		text, state := v.PartitionState(p)
 		row[7] = cell{text, func(s style, text string) string { return s.verdict(state, text) }}
 		rows = append(rows, row)
@@ -285,11 +285,11 @@ func (v *view) movesTable(l layout) string {
 			left = "< 1s"
 		}
 		if m.BytesTotal > 0 {
-			moved = byteSize(m.BytesDone) + " of " + byteSize(m.BytesTotal)
+			moved = status.ByteSize(m.BytesDone) + " of " + status.ByteSize(m.BytesTotal)
 		}
 		row := plainCells(strconv.Itoa(m.Partition), v.nameOr(m.From, "–"), v.nameOr(m.To, "–"), m.Step,
 			shortBar(m.Percent/100), fmt.Sprintf("%.0f %%", m.Percent),
-			moved, byteSize(m.BytesPerSecond)+"/s", left)
+			moved, status.ByteSize(m.BytesPerSecond)+"/s", left)
 		row[4].paint = style.cyan
 		rows = append(rows, row)
 	}

@@ -91,7 +91,8 @@ func (a *app) trainDictionary(ctx context.Context, from string) (*dictionary.Rep
 	line := a.statusLine()
 	stop := line.update(func(elapsed time.Duration) string {
 		n := sample.BytesRead()
-		return fmt.Sprintf("sampling: %s read, %s/s", byteSize(n), byteSize(float64(n)/max(elapsed.Seconds(), 0.001)))
+		return fmt.Sprintf("sampling: %s read, %s/s", status.ByteSize(n),
+			status.ByteSize(float64(n)/max(elapsed.Seconds(), 0.001)))
 	})
 	err := a.readEntries(ctx, from, sample)
 	stop()
@@ -192,9 +193,9 @@ func estimateTable(l layout, r *dictionary.Report) string {
 		withSaving := func(n int64) string {
 			// The percentage is relative to the uncompressed size. Adding half the divisor rounds
 			// it to the nearest integer.
-			return fmt.Sprintf("%s %3d %%", byteSize(n), (100*n+e.Plain/2)/max(e.Plain, 1))
+			return fmt.Sprintf("%s %3d %%", status.ByteSize(n), (100*n+e.Plain/2)/max(e.Plain, 1))
 		}
-		rows = append(rows, plainCells(name, kind, status.Thousands(e.Keys), byteSize(e.Plain),
+		rows = append(rows, plainCells(name, kind, status.Thousands(e.Keys), status.ByteSize(e.Plain),
 			withSaving(e.Compressed), withSaving(e.WithDictionary)))
 	}
 	for _, g := range r.Groups {
@@ -207,7 +208,7 @@ func estimateTable(l layout, r *dictionary.Report) string {
 	add("total", "", r.Estimate)
 	best := min(r.Compressed, r.WithDictionary, r.Plain)
 	headline := fmt.Sprintf("Compression would save about %s of %s (%d %%) in each replica.",
-		byteSize(r.Plain-best), byteSize(r.Plain), (100*(r.Plain-best)+r.Plain/2)/max(r.Plain, 1))
+		status.ByteSize(r.Plain-best), status.ByteSize(r.Plain), (100*(r.Plain-best)+r.Plain/2)/max(r.Plain, 1))
 	return l.style.bold(headline) + "\n\n" + l.table([]column{
 		flexible("prefix", 10), leftAligned("type"), {head: "keys"},
 		{head: "plain"}, {head: "compressed"}, {head: "with dictionary"},

@@ -193,10 +193,10 @@ func followText(all []*follow.Follower) string {
 	case follow.Connecting:
 		return "waiting for the old server"
 	case follow.Copying:
-		return fmt.Sprintf("copying: %s keys, %s read", status.Thousands(records), byteSize(sum.Read))
+		return fmt.Sprintf("copying: %s keys, %s read", status.Thousands(records), status.ByteSize(sum.Read))
 	}
 	return fmt.Sprintf("following: %s commands, %s behind (%v)",
-		status.Thousands(sum.Commands), byteSize(sum.Behind), sum.Lag.Round(100*time.Millisecond))
+		status.Thousands(sum.Commands), status.ByteSize(sum.Behind), sum.Lag.Round(100*time.Millisecond))
 }
 
 // maxDifferencesShown limits the differences that --switch and --verify print.

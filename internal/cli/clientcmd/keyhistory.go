@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/recovery/archive"
 	"github.com/prakashpandey/vegadb/internal/recovery/undo"
@@ -100,7 +101,7 @@ func changeText(c *undo.Change, key undo.Key) string {
 	}
 	text := strings.Join(words, " ")
 	if c.OmittedBytes > 0 {
-		text += fmt.Sprintf("… (%s more)", byteSize(int64(c.OmittedBytes)))
+		text += fmt.Sprintf("… (%s more)", status.ByteSize(int64(c.OmittedBytes)))
 	}
 	if c.Database >= 0 && c.Database != key.Database {
 		text += fmt.Sprintf("  (in database %d)", c.Database)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
@@ -32,7 +33,7 @@ func (a *app) loadSummary(name string, f loader.Format, dryRun bool, p *loader.P
 		"unknown": p.Unknown.Load(),
 		"bytes":   p.Bytes.Load(),
 	}
-	head := fmt.Sprintf("loaded %s (%s)", countOf(n, "record"), byteSize(p.Bytes.Load()))
+	head := fmt.Sprintf("loaded %s (%s)", countOf(n, "record"), status.ByteSize(p.Bytes.Load()))
 	bad := "%s invalid"
 	switch {
 	case f == loader.RESP:

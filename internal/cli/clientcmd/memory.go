@@ -76,7 +76,7 @@ func (a *app) scanMemory(ctx context.Context, request keystats.Request, top int)
 }
 
 func memoryText(l layout, r *memscan.Report, now time.Time) string {
-	headline := l.style.bold(byteSize(r.Bytes)+" in "+countOf(r.Keys, "key")) + "\n"
+	headline := l.style.bold(status.ByteSize(r.Bytes)+" in "+countOf(r.Keys, "key")) + "\n"
 	if !r.Complete {
 		headline += l.style.yellow(fmt.Sprintf("Incomplete: only %d %% of the key space was scanned.", int(r.Scanned*100)))
 		headline += "\n"
@@ -98,7 +98,7 @@ func usageTable(l layout, r *memscan.Report) string {
 	var rows [][]cell
 	add := func(name, marker string, u keystats.Usage) {
 		share := float64(u.Bytes) / float64(r.Bytes)
-		row := plainCells(name, marker+status.Thousands(u.Keys), marker+byteSize(u.Bytes),
+		row := plainCells(name, marker+status.Thousands(u.Keys), marker+status.ByteSize(u.Bytes),
 			fmt.Sprintf("%.0f %%", share*100))
 		rows = append(rows, append(row, cell{strings.TrimRight(bar(share), "░"), style.cyan}))
 	}
@@ -159,7 +159,7 @@ func biggestTable(l layout, r *memscan.Report, now time.Time) string {
 		if k.ExpireAt != 0 {
 			expires = "in " + formatDuration(max(time.UnixMilli(k.ExpireAt).Sub(now), 0).Round(time.Second))
 		}
-		rows = append(rows, plainCells(name, strconv.Itoa(k.Database), k.Type, byteSize(k.Bytes), expires))
+		rows = append(rows, plainCells(name, strconv.Itoa(k.Database), k.Type, status.ByteSize(k.Bytes), expires))
 	}
 	return l.table([]column{
 		flexible("biggest keys", 16), {head: "database"}, leftAligned("type"), {head: "memory"}, leftAligned("expires"),
@@ -172,15 +172,16 @@ func residentTable(l layout, nodes []memscan.Node) string {
 	notes := l.style.dim("  data: all replicas on the node; retained: snapshots, deleted values, free space") + "\n"
 	for _, n := range nodes {
 		if n.PlainBytes > n.UsedBytes {
-			notes += fmt.Sprintf("  %s compresses %s of data to %s\n", n.Name, byteSize(n.PlainBytes), byteSize(n.UsedBytes))
+			notes += fmt.Sprintf("  %s compresses %s of data to %s\n",
+				n.Name, status.ByteSize(n.PlainBytes), status.ByteSize(n.UsedBytes))
 		}
 		limit := "none"
 		if n.LimitBytes > 0 {
-			limit = byteSize(n.LimitBytes)
+			limit = status.ByteSize(n.LimitBytes)
 		}
 		m := n.Resident
-		rows = append(rows, plainCells(n.Name, limit, byteSize(m.Data), byteSize(m.Indexes),
-			byteSize(m.Retained+m.Free), byteSize(m.Buffers), byteSize(m.Runtime+m.Code)))
+		rows = append(rows, plainCells(n.Name, limit, status.ByteSize(m.Data), status.ByteSize(m.Indexes),
+			status.ByteSize(m.Retained+m.Free), status.ByteSize(m.Buffers), status.ByteSize(m.Runtime+m.Code)))
 	}
 	return l.table([]column{
 		flexible("node", 8), {head: "limit"}, {head: "data"}, {head: "indexes"}, {head: "retained"},

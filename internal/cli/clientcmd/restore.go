@@ -12,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
@@ -216,7 +217,7 @@ func (a *app) restoreSummary(dir string, libraries int, gone int64, p *loader.Pr
 		tail = "; " + countOf(libraries, "function library") + tail
 	}
 	return a.printSummary(fields, n, took,
-		fmt.Sprintf("%s: restored %s (%s)", dir, countOf(n, "entry"), byteSize(p.Bytes.Load())), tail)
+		fmt.Sprintf("%s: restored %s (%s)", dir, countOf(n, "entry"), status.ByteSize(p.Bytes.Load())), tail)
 }
 
 // backupReader presents the entries of a backup as loader records. It collects search index

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 	"github.com/prakashpandey/vegadb/internal/tools/survey"
 )
@@ -86,7 +87,7 @@ func (a *app) survey(ctx context.Context, shards []follow.Shard, o survey.Option
 		a.printf(
 			"The whole cluster holds %s. VegaDB needs about %s on each node that stores all of them, and "+
 				"the initial copy will take %s.\n",
-			countOf(all.Keys, "key"), byteSize(all.Needed), formatEstimate(all.Copying))
+			countOf(all.Keys, "key"), status.ByteSize(all.Needed), formatEstimate(all.Copying))
 	}
 	if len(all.Missing) > 0 {
 		return &silentError{exitCondition}
@@ -101,16 +102,16 @@ func (a *app) printSurvey(r *survey.Report) {
 	if r.Keys < 0 {
 		a.print(r.Program + " (does not report its number of keys)\n")
 	} else {
-		a.printf("%s with %s, %s of data\n", r.Program, countOf(r.Keys, "key"), byteSize(r.Memory))
+		a.printf("%s with %s, %s of data\n", r.Program, countOf(r.Keys, "key"), status.ByteSize(r.Memory))
 	}
 	if r.Sampled > 0 {
 		a.printf(
 			"VegaDB needs about %s for the same data on each node that stores all of it. The initial copy "+
 				"will take %s.\n(estimated from %s)\n\n",
-			byteSize(r.Needed), formatEstimate(r.Copying), countOf(r.Sampled, "random key"))
+			status.ByteSize(r.Needed), formatEstimate(r.Copying), countOf(r.Sampled, "random key"))
 		for _, t := range r.Types {
 			a.printf("  %5.1f %%  %s (%s), the largest is %s as a DUMP: %.60q\n",
-				100*float64(t.Keys)/float64(r.Sampled), t.Name, t.Encoding, byteSize(t.Largest), t.LargestKey)
+				100*float64(t.Keys)/float64(r.Sampled), t.Name, t.Encoding, status.ByteSize(t.Largest), t.LargestKey)
 		}
 	}
 	for _, part := range []struct {

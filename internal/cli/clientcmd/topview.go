@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/health"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -136,7 +137,7 @@ func (s *topSample) tables(width, order int) []topTable {
 	usageColumns := slices.Concat([]column{{head: "conns"}}, loadColumns, []column{{head: "bytes/s"}, {head: "backlog"}})
 	usage := func(l wire.Load, t wire.Traffic) []string {
 		return slices.Concat([]string{strconv.Itoa(t.Connections)}, load(l),
-			[]string{byteSize(t.In + t.Out), byteSize(t.Backlog())})
+			[]string{status.ByteSize(t.In + t.Out), status.ByteSize(t.Backlog())})
 	}
 	// A narrow terminal needs its space for the names.
 	var omit []string

@@ -85,7 +85,7 @@ func listGroups(out *strings.Builder, title string, keys *putback.Grouper) {
 			label = keyLabel(g.Prefix) + "*"
 		}
 		fmt.Fprintf(out, "  %s%s  (%s, %s without expiry, %s lost)\n", label, inDatabase(g.Database),
-			countOf(g.Count, "key"), status.Thousands(g.Lasting), byteSize(g.LostBytes))
+			countOf(g.Count, "key"), status.Thousands(g.Lasting), status.ByteSize(g.LostBytes))
 		shown := minKeysPerGroup
 		if g.Lasting > 0 {
 			shown = max(shown, putback.SampleSize/len(groups))
@@ -155,7 +155,7 @@ func valueText(kind string, size int) string {
 	case "list", "set", "zset", "hash", "stream":
 		return "a " + kind + " of " + countOf(size, "element")
 	}
-	return "a " + kind + " of " + byteSize(int64(size))
+	return "a " + kind + " of " + status.ByteSize(int64(size))
 }
 
 // summary writes one line for each category of key, giving the count and the action taken, followed

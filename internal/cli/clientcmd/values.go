@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/spf13/pflag"
 )
 
@@ -82,20 +81,4 @@ func twoUnits(d, large time.Duration, largeName string, small time.Duration, sma
 		s += " " + strconv.FormatInt(int64(rest), 10) + smallName
 	}
 	return s
-}
-
-// byteSize formats a number of bytes using binary units, such as "1.5 MiB".
-func byteSize[N status.Integer | float64](bytes N) string {
-	n := float64(bytes)
-	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
-	i := 0
-	for n >= 1024 && i < len(units)-1 {
-		n /= 1024
-		i++
-	}
-	decimals := 1
-	if i == 0 || n >= 100 {
-		decimals = 0
-	}
-	return strconv.FormatFloat(n, 'f', decimals, 64) + " " + units[i]
 }

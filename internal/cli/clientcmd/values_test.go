@@ -34,11 +34,3 @@ func TestValues_DurationsAreFormatted(t *testing.T) {
 		}
 	}
 }
-
-func TestValues_ByteSizesAreFormatted(t *testing.T) {
-	for n, want := range map[float64]string{0: "0 B", 1023: "1023 B", 1536: "1.5 KiB", 250 << 20: "250 MiB"} {
-		if got := byteSize(n); got != want {
-			t.Errorf("byteSize(%v) = %s, want %s", n, got, want)
-		}
-	}
-}

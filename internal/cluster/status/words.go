@@ -1,9 +1,10 @@
 package status
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/dustin/go-humanize"
 )
 
 // CountOf formats a count followed by the singular or plural form of noun, such as "3 nodes".
@@ -58,15 +59,20 @@ func AllRanges(numbers []int) (parts []string) {
 }
 
 // Thousands formats n with commas between groups of three digits.
-func Thousands[N Integer](n N) string {
-	s := fmt.Sprint(n)
-	// first is the lowest index at which a comma may be inserted, just after the first digit.
-	first := 1
-	if n < 0 {
-		first = 2
+func Thousands[N Integer](n N) string { return humanize.Comma(int64(n)) }
+
+// ByteSize formats a number of bytes using binary units, such as "1.5 MiB".
+func ByteSize[N Integer | float64](bytes N) string {
+	n := float64(bytes)
+	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
+	i := 0
+	for n >= 1024 && i < len(units)-1 {
+		n /= 1024
+		i++
 	}
-	for i := len(s) - 3; i >= first; i -= 3 {
-		s = s[:i] + "," + s[i:]
+	decimals := 1
+	if i == 0 || n >= 100 {
+		decimals = 0
 	}
-	return s
+	return strconv.FormatFloat(n, 'f', decimals, 64) + " " + units[i]
 }

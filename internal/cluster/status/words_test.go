@@ -56,3 +56,11 @@ func TestRanges_ExpandToTheOriginalNumbers(t *testing.T) {
 		}
 	})
 }
+
+func TestByteSize_UsesBinaryUnits(t *testing.T) {
+	for n, want := range map[float64]string{0: "0 B", 1023: "1023 B", 1536: "1.5 KiB", 250 << 20: "250 MiB"} {
+		if got := ByteSize(n); got != want {
+			t.Errorf("ByteSize(%v) = %s, want %s", n, got, want)
+		}
+	}
+}

@@ -74,6 +74,6 @@
 //	groupState.writing → groupState.publishing → Store.truncating
 //
 // A goroutine that holds writing, publishing or truncating may wait for the Raft loop, so the loop
-// must never acquire these locks. No lock from another package is acquired while Scheduler.mu or
-// rateLimiter.mu is held.
+// must never acquire these locks. No lock from another package is acquired while Scheduler.mu is
+// held.
 package snapshots

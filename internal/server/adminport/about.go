@@ -2,7 +2,6 @@ package adminport
 
 import (
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
@@ -20,13 +19,13 @@ func About(f stats.Facts, now time.Time) (rows [][2]string) {
 	row("a write is acknowledged", durabilityText(&f))
 	row("keys", fmt.Sprintf("%s (%s with an expiry)",
 		status.Thousands(f.Node.Keys), status.Thousands(f.Node.Expiring)))
-	memory := humanBytes(f.Memory.UsedBytes)
+	memory := status.ByteSize(f.Memory.UsedBytes)
 	if f.Memory.LimitBytes > 0 {
-		memory += " of " + humanBytes(f.Memory.LimitBytes)
+		memory += " of " + status.ByteSize(f.Memory.LimitBytes)
 	}
 	row("data size", memory)
 	if f.Node.Durability != "in-memory" {
-		row("log", fmt.Sprintf("%s in %s", humanBytes(f.Log.DiskBytes), status.CountOf(f.Log.Segments, "file")))
+		row("log", fmt.Sprintf("%s in %s", status.ByteSize(f.Log.DiskBytes), status.CountOf(f.Log.Segments, "file")))
 		row("fsync p50, p99 (upper bounds)",
 			fmt.Sprintf("%s, %s", humanSeconds(f.Log.Fsync.Quantile(.5)), humanSeconds(f.Log.Fsync.Quantile(.99))))
 		row("last snapshot", lastSnapshotText(f.Snapshot, now))
@@ -101,25 +100,12 @@ func lastSnapshotText(s stats.Snapshot, now time.Time) string {
 	case s.LastOK.IsZero():
 		text = "none since startup"
 	default:
-		text = fmt.Sprintf("%s ago, %s", now.Sub(s.LastOK).Round(time.Second), humanBytes(s.LastBytes))
+		text = fmt.Sprintf("%s ago, %s", now.Sub(s.LastOK).Round(time.Second), status.ByteSize(s.LastBytes))
 	}
 	if s.LastError != "" {
 		text += "; the last attempt failed: " + s.LastError
 	}
 	return text
-}
-
-// humanBytes formats n with a binary unit, such as "1.5 MiB".
-func humanBytes(n int64) string {
-	if n < 1024 {
-		return strconv.FormatInt(n, 10) + " B"
-	}
-	value := float64(n) / 1024
-	unit := 0
-	for ; value >= 1024 && unit < len("KMGTP")-1; unit++ {
-		value /= 1024
-	}
-	return fmt.Sprintf("%.1f %ciB", value, "KMGTP"[unit])
 }
 
 // humanSeconds formats s as a duration. Zero means that nothing was measured, and is shown as a

@@ -119,7 +119,7 @@ func TestAbout_DescribesANode(t *testing.T) {
 		return all
 	}
 	// The values come from busyNode. The first is the key count, grouped with no-break spaces.
-	wantContains(t, text(busyNode().facts), "1,234,567", "300.0 MiB of 2.0 GiB",
+	wantContains(t, text(busyNode().facts), "1,234,567", "300 MiB of 2.0 GiB",
 		"1h30m0s", "name: db1", "when 2 of 3 replicas have written it to disk",
 		"leader in 34 of 65 groups (partitions and meta group); follower in 31; 33 replicas on other nodes "+
 			"still catching up")

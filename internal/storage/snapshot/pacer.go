@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// Pacer limits the combined rate, in bytes per second, of all the snapshot writes that share it. A
-// nil *Pacer imposes no limit.
+// Pacer limits the combined rate, in bytes per second, of all the writes or transfers that share
+// it. A nil *Pacer imposes no limit.
 type Pacer struct {
 	clock func() time.Time
 
@@ -28,25 +28,40 @@ func (p *Pacer) Wait(ctx context.Context, n int) error {
 	if err := ctx.Err(); err != nil || p == nil {
 		return err
 	}
-	if d := p.reserve(n); d > 0 && !timeutil.Sleep(ctx, d) {
+	if start, _ := p.reserve(n); start > 0 && !timeutil.Sleep(ctx, start) {
 		return ctx.Err()
 	}
 	return nil
 }
 
-// reserve accounts for n bytes and returns how long to wait before writing them. Unused time does
-// not accumulate, so an idle period is not followed by a burst.
-func (p *Pacer) reserve(n int) time.Duration {
+// WaitAfter accounts for n bytes that have already been written, and blocks until the rate limit
+// allows more, or until ctx is done.
+func (p *Pacer) WaitAfter(ctx context.Context, n int) {
+	if _, end := p.reserve(n); end > 0 {
+		timeutil.Sleep(ctx, end)
+	}
+}
+
+// SetRate changes the limit. Zero means no limit.
+func (p *Pacer) SetRate(bytesPerSec int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.perSec = max(bytesPerSec, 0)
+}
+
+// reserve accounts for n bytes, and returns the time until their turn starts and ends. Unused time
+// does not accumulate, so an idle period is not followed by a burst.
+func (p *Pacer) reserve(n int) (start, end time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.perSec == 0 {
-		return 0
+		return 0, 0
 	}
 	now := p.clock()
 	if p.next.Before(now) {
 		p.next = now
 	}
-	wait := p.next.Sub(now)
+	start = p.next.Sub(now)
 	p.next = p.next.Add(time.Duration(float64(n) / float64(p.perSec) * float64(time.Second)))
-	return wait
+	return start, p.next.Sub(now)
 }

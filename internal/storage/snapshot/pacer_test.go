@@ -27,6 +27,20 @@ func TestPacer_KeepsItsRate(t *testing.T) {
 	})
 }
 
+func TestPacer_WaitAfterCoversItsOwnBytesAtTheCurrentRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := NewPacer(0, time.Now)
+		for rate, want := range map[int64]time.Duration{0: 0, 1000: time.Second, 500: 2 * time.Second} {
+			p.SetRate(rate)
+			start := time.Now()
+			p.WaitAfter(t.Context(), 1000)
+			if got := time.Since(start); got != want {
+				t.Errorf("WaitAfter(1000) at %d bytes per second took %v, want %v", rate, got, want)
+			}
+		}
+	})
+}
+
 func TestPacer_PauseIsNotFollowedByABurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPacer(1000, time.Now)
