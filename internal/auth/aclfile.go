@@ -55,9 +55,6 @@ func (d dialect) parse(text string) (userSet, error) {
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w%s", i+1, withoutRule(err), textfile.Remark(line))
 		}
-		if d.hasNotes {
-			user.line = line
-		}
 		if d.hasNotes && i > 0 {
 			user.applyNote(lines[i-1])
 		}

@@ -2,7 +2,6 @@ package auth
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 )
@@ -25,15 +24,11 @@ const (
 	userNote  = "#since=%d,fromfile=%x"
 )
 
-// encodeDocument returns the text that the cluster stores. It reuses the lines of the users that are
-// unchanged from stored, the previous revision.
-func encodeDocument(users, stored userSet, steps lineage) string {
+// editDocument returns the text that the cluster stores after the users in removed have been
+// replaced by those in added. It copies the other users' lines from document, the previous revision.
+func editDocument(document string, removed, added userSet, steps lineage) string {
 	var text strings.Builder
-	size := 0
-	for _, u := range users {
-		size += len(u.line) + len(userNote)
-	}
-	text.Grow(size)
+	text.Grow(len(document) + 1<<10) // usually enough for one more user
 	if len(steps) > 0 {
 		var words []string
 		for _, s := range steps {
@@ -41,24 +36,55 @@ func encodeDocument(users, stored userSet, steps lineage) string {
 		}
 		text.WriteString(stepsNote + strings.Join(words, ",") + "\n")
 	}
-	for _, u := range users.sorted() {
-		var fromFile uint64 // wide enough for maxPasswords
-		for i, p := range u.passwords {
-			if p.fromFile {
-				fromFile |= 1 << i
-			}
+	pending := added.sorted()
+	note := ""
+	for line := range strings.Lines(document) {
+		if strings.HasPrefix(line, stepsNote) {
+			continue
 		}
-		if u.accessSince != 0 || fromFile != 0 {
-			fmt.Fprintf(&text, userNote+"\n", u.accessSince, fromFile)
+		if line[0] == '#' {
+			note = line
+			continue
 		}
-		if u == stored[u.Name] {
-			text.WriteString(u.line)
-		} else {
-			text.WriteString(joinWords(u.words()))
+		name := nameOnLine(line)
+		for len(pending) > 0 && pending[0].Name < name {
+			pending[0].encode(&text)
+			pending = pending[1:]
 		}
-		text.WriteByte('\n')
+		if removed[name] == nil {
+			text.WriteString(note)
+			text.WriteString(line)
+		}
+		note = ""
+	}
+	for _, u := range pending {
+		u.encode(&text)
 	}
 	return text.String()
+}
+
+// nameOnLine returns the name of the user on a line that joinWords has written.
+func nameOnLine(line string) string {
+	rest := strings.TrimPrefix(line, "user ")
+	name, _, _ := strings.Cut(rest, " ")
+	if strings.HasPrefix(rest, `"`) {
+		name, _, _ = cutQuoted(rest) // the line has been parsed before
+	}
+	return name
+}
+
+// encode writes the user's line of a stored document, preceded by its note if it needs one.
+func (u *User) encode(text *strings.Builder) {
+	var fromFile uint64 // wide enough for maxPasswords
+	for i, p := range u.passwords {
+		if p.fromFile {
+			fromFile |= 1 << i
+		}
+	}
+	if u.accessSince != 0 || fromFile != 0 {
+		fmt.Fprintf(text, userNote+"\n", u.accessSince, fromFile)
+	}
+	text.WriteString(joinWords(u.words()) + "\n")
 }
 
 // lineageOf decodes the lineage at the start of a stored document.
@@ -92,14 +118,12 @@ func (u *User) applyNote(line string) {
 // access on every server. It is zero if none of this has happened since the first revision.
 func (u *User) AccessSince() uint64 { return u.accessSince }
 
-// stamped returns s with each user's AccessSince set for a revision that replaces stored.
+// stamped returns the changed users in s with their AccessSince set, for a revision that replaces
+// stored.
 func (s userSet) stamped(stored userSet, revision uint64) userSet {
-	next := maps.Clone(s)
+	next := userSet{}
 	for name, u := range s {
 		before := stored[name]
-		if u == before {
-			continue
-		}
 		u = new(*u)
 		u.accessSince = revision
 		if before != nil && u.keepsWatching(before) {

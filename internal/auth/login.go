@@ -172,7 +172,7 @@ func (s *Users) attempt(l *Limiter, addr netip.Addr, name, password string) (*Us
 // cached login and a correct password that has only a fast hash.
 func (s *Users) check(t *table, mac [sha256.Size]byte, name, password string) (*User, error) {
 	var hashes passwords
-	u := t.users[name]
+	u := t.find(name)
 	if u != nil && u.enabled {
 		hashes = u.passwords
 	}

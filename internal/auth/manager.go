@@ -371,10 +371,10 @@ func (m *Manager) latest() (users userSet, revision uint64, err error) {
 	return users, revision, err
 }
 
-// update is the single path through which the users change. It calls edit with the current users
-// and stores the result with a compare-and-swap. If another node changed the users first, it calls
-// edit again with the new users. by identifies the author in log messages. The caller must hold
-// m.changing.
+// update is the single path through which the users change. It calls edit with the current users,
+// which edit must not modify, and stores the result with a compare-and-swap. If another node changed
+// the users first, it calls edit again with the new users. by identifies the author in log messages.
+// The caller must hold m.changing.
 func (m *Manager) update(ctx context.Context, by string, edit func(stored userSet) (userSet, error)) error {
 	return m.updateWithLineage(ctx, by, func(stored userSet, steps lineage) (userSet, lineage, error) {
 		next, err := edit(stored)
@@ -394,11 +394,16 @@ func (m *Manager) updateWithLineage(
 		}
 		steps := lineageOf(document)
 		next, nextSteps, err := edit(stored, steps)
-		changesUsers := len(stored.differing(next)) > 0
-		if err != nil || (!changesUsers && slices.Equal(steps, nextSteps)) {
+		if err != nil {
 			return err
 		}
-		swapped, err := m.swap(ctx, revision, encodeDocument(next.stamped(stored, revision+1), stored, nextSteps))
+		removed, added := stored.replacedBy(next)
+		changesUsers := len(removed.differing(added)) > 0
+		if !changesUsers && slices.Equal(steps, nextSteps) {
+			return nil
+		}
+		document = editDocument(document, removed, added.stamped(stored, revision+1), nextSteps)
+		swapped, err := m.swap(ctx, revision, document)
 		if err != nil {
 			return err
 		}
@@ -406,7 +411,7 @@ func (m *Manager) updateWithLineage(
 			continue
 		}
 		if changesUsers {
-			m.logger.Info("the cluster's users have changed", "by", by, "changes", stored.changesTo(next))
+			m.logger.Info("the cluster's users have changed", "by", by, "changes", removed.changesTo(added))
 		}
 		if next.open() && !stored.open() {
 			m.logger.Warn("clients no longer need a password", "by", by)

@@ -53,6 +53,28 @@ func (s userSet) hasAdministrator() bool {
 	return false
 }
 
+// replacedBy compares s with next, which shares its unchanged users with s. It returns the users
+// that only s holds and those that only next holds. A user who has been modified is in both.
+func (s userSet) replacedBy(next userSet) (removed, added userSet) {
+	removed = userSet{}
+	added = userSet{}
+	for name, u := range next {
+		if before := s[name]; u != before {
+			removed.set(name, before)
+			added[name] = u
+		}
+	}
+	// The counts show whether any user has been deleted, which usually saves a second pass.
+	if len(s)-len(removed) > len(next)-len(added) {
+		for name, u := range s {
+			if next[name] == nil {
+				removed[name] = u
+			}
+		}
+	}
+	return removed, added
+}
+
 // differing returns the sorted names of the users that differ between the two sets or appear in
 // only one of them.
 func (s userSet) differing(other userSet) (names []string) {

@@ -17,8 +17,8 @@ type parsedDocument struct {
 	users userSet
 }
 
-// parseStored parses a document produced by encodeDocument or userSet.String. The caller may modify
-// the set, but not its users, which are shared with the results of other calls.
+// parseStored parses a document produced by editDocument or userSet.String. The caller must not
+// modify the set or its users, which are shared with the results of other calls.
 func (s *Users) parseStored(document string) (userSet, error) {
 	users, ok := s.parseChanges(s.parsed.Load(), document)
 	if !ok {
@@ -28,7 +28,7 @@ func (s *Users) parseStored(document string) (userSet, error) {
 		}
 	}
 	s.parsed.Store(&parsedDocument{document, users})
-	return maps.Clone(users), nil
+	return users, nil
 }
 
 // parseLines parses some or all of the lines of a stored document.

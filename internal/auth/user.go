@@ -41,12 +41,6 @@ type User struct {
 	credentials
 	accessSince uint64 // see AccessSince
 
-	// line is the line of a stored document from which this User was parsed. It is outdated in a
-	// modified copy.
-	line string
-	// stored is the user from which a table's User was derived.
-	stored *User
-
 	// generation is the generation of the table (one version of a server's users) that contains
 	// this User. It is zero if the User does not come from a table.
 	generation uint64

@@ -2,11 +2,13 @@ package auth
 
 import (
 	"crypto/rand"
+	"maps"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/syncmap"
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
@@ -53,11 +55,32 @@ type Users struct {
 type table struct {
 	generation uint64 // incremented for each table in this process
 	revision   uint64 // cluster-wide revision; 0 if the users are not known yet
-	users      userSet
-	cost       int // PBKDF2 iterations per login: the maximum over all users
+	cost       int    // PBKDF2 iterations per login: the maximum over all users
+
+	stored userSet // the users as the cluster stores them
+	// users holds the users as this server enforces them. Unchanged users are shared with the
+	// previous table, so they have no generation or revision until find copies them.
+	users userSet
+	found syncmap.Map // the results of find, by name
 
 	mu       sync.Mutex
 	attempts map[attemptKey]*attempt // guarded by mu
+}
+
+// find returns the named user, or nil if there is none. It always returns the same pointer for a
+// name.
+func (t *table) find(name string) *User {
+	if u, ok := t.found.Load(name); ok {
+		return u.(*User)
+	}
+	if t.users[name] == nil {
+		return nil
+	}
+	u := *t.users[name]
+	u.generation = t.generation
+	u.revision = t.revision
+	first, _ := t.found.LoadOrStore(u.Name, &u)
+	return first.(*User)
 }
 
 // NewUsers returns an empty Users, which rejects all logins until Follow is called.
@@ -74,7 +97,7 @@ func NewUsers(commands *command.Table, protected bool) *Users {
 		slots:     make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 	}
 	rand.Read(s.macKey[:]) // documented never to fail
-	s.table.Store(&table{attempts: map[attemptKey]*attempt{}})
+	s.table.Store(&table{users: userSet{}, attempts: map[attemptKey]*attempt{}})
 	s.revisions.Store(&revisions{updated: make(chan struct{})})
 	s.epoch.Store(newEpoch())
 	return s
@@ -137,30 +160,30 @@ func (s *Users) applyNewest() error {
 	return nil
 }
 
-// replace publishes a new table. It takes ownership of the set, but does not modify its users. The
-// caller must hold s.learning.
-func (s *Users) replace(users userSet, revision uint64) {
+// replace publishes a new table. The caller must hold s.learning.
+func (s *Users) replace(stored userSet, revision uint64) {
 	old := s.table.Load()
 	t := &table{
 		generation: old.generation + 1,
 		revision:   revision,
-		users:      users,
+		stored:     stored,
+		users:      maps.Clone(old.users),
 		attempts:   map[attemptKey]*attempt{},
+	}
+	removed, added := old.stored.replacedBy(stored)
+	for name := range removed {
+		delete(t.users, name)
 	}
 	// As in Redis, a connection survives a change to its user's password, but not the removal of
 	// the user. If this server has skipped some revisions, a user may have been removed and
 	// recreated in between. In that case, treat it as the same user only if its credentials overlap
 	// with the old ones.
 	consecutive := old.revision != 0 && revision == old.revision+1
-	for name, stored := range users {
-		prev := old.users[name]
-		u := s.enforced(stored, prev)
-		users[name] = u
-		t.cost = max(t.cost, u.passwords.cost())
-		u.generation = t.generation
+	for name, u := range added {
+		u = s.enforced(u)
+		t.users[name] = u
 		u.created = t.generation
-		u.revision = revision
-		if prev != nil && (consecutive || u.sharesLogin(prev.credentials)) {
+		if prev := old.users[name]; prev != nil && (consecutive || u.sharesLogin(prev.credentials)) {
 			u.created = prev.created
 			u.permsChange = prev.permsChange
 			if u.perms != prev.perms {
@@ -168,24 +191,19 @@ func (s *Users) replace(users userSet, revision uint64) {
 			}
 		}
 	}
+	for _, u := range t.users {
+		t.cost = max(t.cost, u.passwords.cost())
+	}
 	s.table.Store(t)
 	s.notify()
 }
 
-// enforced returns a new copy of a stored user that lacks this server's disabled commands. prev is
-// the user's copy in the previous table, or nil.
-func (s *Users) enforced(stored, prev *User) *User {
-	u := stored
-	switch {
-	case prev != nil && prev.stored == stored:
-		u = prev
-	case len(s.removed) > 0:
-		u = stored.without(s.removed)
+// enforced returns a new copy of a stored user that lacks this server's disabled commands.
+func (s *Users) enforced(stored *User) *User {
+	if len(s.removed) > 0 {
+		stored = stored.without(s.removed)
 	}
-	u = new(*u)
-	u.stored = stored
-	u.permsChange = replacement{}
-	return u
+	return new(*stored)
 }
 
 // notify calls the OnChange callback, if there is one.
@@ -207,10 +225,17 @@ func (s *Users) admitGuests() {
 }
 
 // All returns the current users, sorted by name.
-func (s *Users) All() []*User { return s.table.Load().users.sorted() }
+func (s *Users) All() []*User {
+	t := s.table.Load()
+	all := t.users.sorted()
+	for i, u := range all {
+		all[i] = t.find(u.Name)
+	}
+	return all
+}
 
 // Find returns the named user, or nil if there is no such user.
-func (s *Users) Find(name string) *User { return s.table.Load().users[name] }
+func (s *Users) Find(name string) *User { return s.table.Load().find(name) }
 
 // Summary returns a short, human-readable list of the users who can log in. open is true if clients
 // can connect without logging in.
@@ -234,7 +259,7 @@ func (s *Users) Current(u *User) *User {
 	if t.generation == u.generation {
 		return u
 	}
-	if current := t.users[u.Name]; current != nil && current.created == u.created {
+	if current := t.find(u.Name); current != nil && current.created == u.created {
 		return current
 	}
 	return nil
