@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"time"
 
@@ -181,7 +180,7 @@ func (c *search) fetchPage() error {
 	}
 	read.start = in.Int()
 	read.count = in.Int()
-	read.index = definitions.Index{Name: string(in.Bytes()), Args: in.Strings()}
+	read.index = *definitions.NewIndex(string(in.Bytes()), in.Strings())
 	c.args = in.Strings()
 	read.saved = in.Strings()
 	c.documents = rows.KeysOf(read.saved)
@@ -193,9 +192,7 @@ func (c *search) writeNextPage(r *round) error {
 	read := c.read
 	// Permissions were checked against the current definition, so it must match the cursor's
 	// definition, apart from any fields added by FT.ALTER.
-	args := r.definition.Args
-	args = args[:min(len(args), len(read.index.Args))]
-	if r.definition.Name != read.index.Name || !slices.Equal(args, read.index.Args) {
+	if r.definition.Name != read.index.Name || !startsWith(r.definition.Args(), read.index.Args()) {
 		return errCursorRead
 	}
 	page := r.request.NextPage(read.saved, r.results, &r.Scope)

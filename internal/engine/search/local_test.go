@@ -52,7 +52,7 @@ func inBothModes(t *testing.T, test func(fixture)) {
 			// Let the service finish reading the definitions. The index opened below has no stored
 			// definition, so it survives only until the next reconcile.
 			synctest.Wait()
-			x, err := s.open(0, &definitions.Index{Name: "i", Args: strings.Fields("PREFIX 1 doc: SCHEMA n NUMERIC")})
+			x, err := s.open(0, definitions.NewIndex("i", strings.Fields("PREFIX 1 doc: SCHEMA n NUMERIC")))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -313,7 +313,7 @@ func TestIndex_ServesQueriesDuringASparseRebuild(t *testing.T) {
 				f.Fatal(err)
 			}
 			f.service.retireSparse()
-			x, _ := f.service.open(0, &definitions.Index{Name: "i", Args: f.index.args})
+			x, _ := f.service.open(0, definitions.NewIndex("i", f.index.args))
 			return x
 		}
 		f.write("HSET doc:stays n 1")
@@ -400,7 +400,7 @@ func TestQuery_OvertakesASlowMatchWithTheSameResult(t *testing.T) {
 	}
 	inBothModes(t, func(f fixture) {
 		const fields = "SCHEMA n NUMERIC t TEXT g TAG v VECTOR HNSW 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2"
-		f.index, _ = f.service.open(0, &definitions.Index{Name: "all", Args: strings.Fields(fields)})
+		f.index, _ = f.service.open(0, definitions.NewIndex("all", strings.Fields(fields)))
 		for i := range 12 {
 			f.write("HSET doc:%d n %[1]d g g%[1]d t %s v %c", i, []string{"red", "red,fox", "dog"}[i%3], 'A'+i)
 		}

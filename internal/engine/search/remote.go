@@ -81,7 +81,7 @@ func decodeSubquery(in *exchange.Reader) subquery {
 		action:     action(code &^ leaseFlag),
 		useLease:   code&leaseFlag != 0,
 		database:   int(in.AtMost(database.Max - 1)),
-		definition: &definitions.Index{Name: string(in.Bytes()), Args: in.Strings()},
+		definition: definitions.NewIndex(string(in.Bytes()), in.Strings()),
 		kind:       rows.Command(in.AtMost(uint64(rows.TagValues))),
 		args:       in.Strings(),
 		pause:      in.Number(),

@@ -200,7 +200,7 @@ func (s *Service) openAll(p *partition.Partition) (all []*localIndex, err error)
 			// If an FT.ALTER had not finished before the restart, also rebuild the old index as a
 			// fallback.
 			if oldArgs := s.unprovenAtStart[x.digest]; oldArgs > 0 && !s.hasStarted.Load() {
-				_, _ = s.open(db, &definitions.Index{Name: set[i].Name, Args: x.args[:oldArgs]})
+				_, _ = s.open(db, definitions.NewIndex(set[i].Name, x.args[:oldArgs]))
 			}
 		}
 	}

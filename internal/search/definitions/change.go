@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
@@ -77,8 +78,8 @@ func (s *Set) create(name string, args []string, check Check) error {
 	if err != nil {
 		return err
 	}
-	x := Index{Name: name, Args: args}
-	*s = append(*s, x)
+	x := NewIndex(name, args)
+	*s = append(*s, *x)
 	return x.Check(check)
 }
 
@@ -96,7 +97,7 @@ func dropCommand(command string, options ...string) func(*Set, string, []string,
 
 // Check parses the index definition and passes the resulting schema to check.
 func (x *Index) Check(check Check) error {
-	parsed, err := schema.Parse(x.Args)
+	parsed, err := schema.Parse(x.Args())
 	if err != nil {
 		return err
 	}
@@ -116,7 +117,8 @@ func (s Set) alter(name string, args []string, check Check) error {
 		return resp.Err("FT.ALTER requires SCHEMA ADD and at least one field")
 	}
 	header := []string{"SCHEMA"}
-	if old, err := schema.Parse(x.Args); err == nil && old.JSON {
+	old := x.Args()
+	if schema.IsOnJSON(old) {
 		header = []string{"ON", "JSON", "SCHEMA"}
 	}
 	// Validate the added arguments as a schema of their own, behind a minimal header. Otherwise, a
@@ -125,7 +127,7 @@ func (s Set) alter(name string, args []string, check Check) error {
 	if err != nil {
 		return err
 	}
-	x.Args = slices.Concat(x.Args, added[len(header):])
+	x.args = varint.AppendStrings(nil, append(old, added[len(header):]...))
 	return x.Check(check)
 }
 

@@ -14,12 +14,22 @@ import (
 // value of a single reserved key; see the package documentation for the format.
 type Set []Index
 
-// Index is the definition of one index.
+// Index is the definition of one index. Create it with NewIndex.
 type Index struct {
 	Name    string
-	Args    []string // the FT.CREATE arguments, as schema.Parse accepts them
 	Aliases []string
+	// args stays encoded, because a command reads all definitions but needs only one of them.
+	args []byte
 }
+
+// NewIndex returns a definition without aliases. args are the FT.CREATE arguments, as schema.Parse
+// accepts them.
+func NewIndex(name string, args []string) *Index {
+	return &Index{Name: name, args: varint.AppendStrings(nil, args)}
+}
+
+// Args returns a copy of the index's FT.CREATE arguments.
+func (x *Index) Args() []string { return (&varint.Reader{Unread: x.args}).Strings() }
 
 var errCorrupt = resp.Errf("the search index definitions are corrupt: an administrator must delete the key %s",
 	database.IndexKeyName)
@@ -27,10 +37,16 @@ var errCorrupt = resp.Errf("the search index definitions are corrupt: an adminis
 // Decode parses a value that starts with database.DefinitionsMark. A nil value decodes to an empty
 // Set. The result does not share memory with value.
 func Decode(value []byte) (Set, error) {
-	r := varint.Reader{Unread: bytes.TrimPrefix(value, []byte(database.DefinitionsMark))}
+	r := varint.Reader{Unread: bytes.Clone(bytes.TrimPrefix(value, []byte(database.DefinitionsMark)))}
 	var set Set
 	for len(r.Unread) > 0 {
-		set = append(set, Index{Name: string(r.Bytes()), Args: r.Strings(), Aliases: r.Strings()})
+		name := string(r.Bytes())
+		start := r.Unread
+		for range r.Count(1) {
+			r.Bytes()
+		}
+		args := start[:len(start)-len(r.Unread)]
+		set = append(set, Index{Name: name, args: args, Aliases: r.Strings()})
 	}
 	if r.Failed {
 		return nil, errCorrupt
@@ -40,7 +56,11 @@ func Decode(value []byte) (Set, error) {
 
 // Encode serializes s in the format that Decode parses.
 func (s Set) Encode() []byte {
-	value := []byte(database.DefinitionsMark)
+	size := len(database.DefinitionsMark)
+	for _, x := range s {
+		size += len(x.Name) + len(x.args) + 2 // exact if the name is short and has no aliases
+	}
+	value := append(make([]byte, 0, size), database.DefinitionsMark...)
 	for _, x := range s {
 		value = varint.AppendStrings(x.Append(value), x.Aliases)
 	}
@@ -49,7 +69,7 @@ func (s Set) Encode() []byte {
 
 // Append appends the encoded name and arguments to dst. Together they identify the index.
 func (x *Index) Append(dst []byte) []byte {
-	return varint.AppendStrings(varint.AppendBytes(dst, x.Name), x.Args)
+	return append(varint.AppendBytes(dst, x.Name), x.args...)
 }
 
 // Find returns the index with the given name or, failing that, the index with that alias. It
@@ -78,7 +98,7 @@ func (s Set) first(matches func(Index) bool) *Index {
 
 // Equal reports whether two indexes have the same name and arguments. It ignores aliases.
 func (x *Index) Equal(other *Index) bool {
-	return x.Name == other.Name && slices.Equal(x.Args, other.Args)
+	return x.Name == other.Name && bytes.Equal(x.args, other.args)
 }
 
 // IsUnknown reports whether err was created by Unknown.

@@ -3,6 +3,7 @@ package definitions
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -36,7 +37,7 @@ func change(t *testing.T, value []byte, line string) ([]byte, error) {
 func describe(set Set) string {
 	var all []string
 	for _, x := range set {
-		all = append(all, fmt.Sprintf("%s%v %s", x.Name, x.Aliases, strings.Join(x.Args, " ")))
+		all = append(all, fmt.Sprintf("%s%v %s", x.Name, x.Aliases, strings.Join(x.Args(), " ")))
 	}
 	return strings.Join(all, "; ")
 }
@@ -45,7 +46,8 @@ func describe(set Set) string {
 // client may not access. wantError is a substring of the expected error, or empty if the step must
 // succeed.
 func TestChange_MatchesRedis(t *testing.T) {
-	hidden := Index{Name: "hidden", Args: strings.Fields("PREFIX 1 secret: SCHEMA n TAG"), Aliases: []string{"h"}}
+	hidden := *NewIndex("hidden", strings.Fields("PREFIX 1 secret: SCHEMA n TAG"))
+	hidden.Aliases = []string{"h"}
 	value := Set{hidden}.Encode()
 	for _, step := range []struct{ line, wantError string }{
 		// Create indexes a and b. Every other FT.CREATE fails. "refused" is the error from the
@@ -123,14 +125,16 @@ func TestChange_StoresBackwardCompatibleArguments(t *testing.T) {
 // each list with its count.
 func TestEncode_FormatIsStable(t *testing.T) {
 	const want = "\x00\xffVegaDB index definitions\x9d\x3c\xe1\x57\x01" + "\x03idx\x02\x06SCHEMA\x00\x01\x02al"
-	got := Set{{Name: "idx", Args: []string{"SCHEMA", ""}, Aliases: []string{"al"}}}.Encode()
+	x := NewIndex("idx", []string{"SCHEMA", ""})
+	x.Aliases = []string{"al"}
+	got := Set{*x}.Encode()
 	if string(got) != want {
 		t.Errorf("Encode() = %q, want %q", got, want)
 	}
 }
 
 func TestChange_LimitsTheNumberOfIndexes(t *testing.T) {
-	_, err := change(t, make(Set, MaxIndexes).Encode(), "ft.create one SCHEMA t TEXT")
+	_, err := change(t, slices.Repeat(Set{*NewIndex("", nil)}, MaxIndexes).Encode(), "ft.create one SCHEMA t TEXT")
 	if err == nil || !strings.Contains(err.Error(), "at most 1000 indexes") {
 		t.Errorf("FT.CREATE in a full database returned %v, want an error about the limit", err)
 	}
@@ -150,4 +154,26 @@ func FuzzDecode(f *testing.F) {
 				describe(set), describe(again), err)
 		}
 	})
+}
+
+// Every change decodes and encodes all definitions, but must not unpack the other indexes' arguments.
+func TestChange_CostsOneAllocationPerOtherIndex(t *testing.T) {
+	const indexes = 500
+	args := strings.Fields("PREFIX 1 doc: SCHEMA title TEXT price NUMERIC color TAG")
+	var set Set
+	for i := range indexes {
+		set = append(set, *NewIndex(fmt.Sprint("index", i), args))
+	}
+	value := set.Encode()
+	got := testing.AllocsPerRun(3, func() {
+		set, _ := Decode(value)
+		allow := func(*schema.Schema) error { return nil }
+		if err := set.Change("ft.create", append([]string{"new"}, args...), allow); err != nil {
+			t.Fatal(err)
+		}
+		set.Encode()
+	})
+	if got > indexes+100 {
+		t.Errorf("FT.CREATE beside %d indexes makes %v allocations, want about one for each name", indexes, got)
+	}
 }

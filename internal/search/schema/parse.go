@@ -17,9 +17,7 @@ import (
 func Parse(args []string) (*Schema, error) {
 	a := &Arguments{Unread: args}
 	s := &Schema{Language: "english", Score: 1, byName: map[string]int{}, stopWords: map[string]bool{}}
-	for a.More() && !a.Accept("SCHEMA") {
-		s.parseOption(a)
-	}
+	s.parseOptions(a)
 	for a.More() {
 		s.parseField(a)
 	}
@@ -43,6 +41,21 @@ func Parse(args []string) (*Schema, error) {
 		s.stopWords[word] = true
 	}
 	return s, nil
+}
+
+// IsOnJSON reports whether valid FT.CREATE arguments define an index on JSON documents. Unlike Parse,
+// it does not read the fields.
+func IsOnJSON(args []string) bool {
+	var s Schema
+	s.parseOptions(&Arguments{Unread: args})
+	return s.JSON
+}
+
+// parseOptions parses the arguments up to and including SCHEMA.
+func (s *Schema) parseOptions(a *Arguments) {
+	for a.More() && !a.Accept("SCHEMA") {
+		s.parseOption(a)
+	}
 }
 
 // parseOption parses one of the index options that precede SCHEMA.
