@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -48,7 +49,7 @@ func newLineEditor(aids editorHooks) lineEditor {
 			return strings.TrimRight(line, "\r\n"), err
 		}
 	}
-	terminal := &rawTerminal{input: input}
+	terminal := &rawTerminal{input: input, pasteGap: 20 * time.Millisecond}
 	editor := &readline.Editor{History: aids.history, Tty: terminal}
 	// The editor redraws the line after every keystroke, so pasted text is inserted in bulk.
 	editor.AfterCommand = func(b *readline.Buffer) {
@@ -122,30 +123,60 @@ type rawTerminal struct {
 	saved *term.State // state to restore; nil unless in raw mode
 	// inText is set if the last keystroke was a character of text rather than an editing command.
 	inText bool
+	// pasteGap is the longest pause between two pieces of one pasted text.
+	pasteGap time.Duration
+	// reading, if not nil, is closed when the read that awaitInput has left running returns. Until
+	// then, nothing else may use input.
+	reading chan struct{}
 }
 
 // isText reports whether r is displayed as a character of its own.
 func isText(r rune) bool { return unicode.IsPrint(r) && !unicode.In(r, unicode.Mark, unicode.Sk) }
 
-// pendingText consumes and returns the text that has arrived together with the last keystroke, if
-// that keystroke was text too. It does not wait for input.
+// pendingText consumes and returns the text that was pasted together with the last keystroke, if
+// that keystroke was text too. A terminal delivers a long text in pieces of a few kilobytes, and
+// pendingText joins them, because each redraw takes as long as the whole line.
 func (t *rawTerminal) pendingText() string {
 	if !t.inText {
 		return ""
 	}
 	pending, _ := t.input.Peek(t.input.Buffered()) // cannot fail
-	// A character that has only partly arrived is decoded as utf8.RuneError.
-	endsText := func(r rune) bool { return r == utf8.RuneError || !unicode.IsPrint(r) }
-	if end := bytes.IndexFunc(pending, endsText); end >= 0 {
-		pending = pending[:end]
-	}
 	// The editor must attach a leading accent or modifier to the preceding character.
-	if first, _ := utf8.DecodeRune(pending); !isText(first) {
+	if first, size := utf8.DecodeRune(pending); size == 0 || !isText(first) {
 		return ""
 	}
-	text := string(pending)
-	_, _ = t.input.Discard(len(text))
-	return text
+	// A character that has only partly arrived is decoded as utf8.RuneError.
+	endsText := func(r rune) bool { return r == utf8.RuneError || unicode.IsControl(r) }
+	var text strings.Builder
+	for {
+		end := bytes.IndexFunc(pending, endsText)
+		if end < 0 {
+			end = len(pending)
+		}
+		text.Write(pending[:end])
+		_, _ = t.input.Discard(end)
+		if utf8.FullRune(pending[end:]) || !t.awaitInput() {
+			return text.String()
+		}
+		pending, _ = t.input.Peek(t.input.Buffered())
+	}
+}
+
+// awaitInput reports whether more input arrives within pasteGap.
+func (t *rawTerminal) awaitInput() bool {
+	var err error
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_, err = t.input.Peek(t.input.Buffered() + 1)
+	}()
+	select {
+	case <-done:
+		return err == nil
+	case <-time.After(t.pasteGap):
+		t.reading = done
+		return false
+	}
 }
 
 func (t *rawTerminal) IsOpen() bool { return t.saved != nil }
@@ -168,6 +199,10 @@ func (t *rawTerminal) Size() (width, height int, err error) {
 
 // GetKey returns the next keystroke, which is either one character or an escape sequence.
 func (t *rawTerminal) GetKey() (key string, err error) {
+	if t.reading != nil {
+		<-t.reading
+		t.reading = nil
+	}
 	for {
 		r, _, err := t.input.ReadRune()
 		if err != nil {

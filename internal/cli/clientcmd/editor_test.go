@@ -2,9 +2,11 @@ package clientcmd
 
 import (
 	"bufio"
+	"io"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestPendingText_EndsBeforeTheNextEditingCommand(t *testing.T) {
@@ -16,5 +18,29 @@ func TestPendingText_EndsBeforeTheNextEditingCommand(t *testing.T) {
 	want := []string{"s|et k é1", "\r|", "g|et", "\x1b[D|", "a|b", "\ufffd|"}
 	if !slices.Equal(got, want) {
 		t.Errorf("the keystrokes and their pending texts are %q, want %q", got, want)
+	}
+}
+
+// The editor redraws the whole line once per keystroke, so a paste must count as a single keystroke.
+func TestPendingText_JoinsThePiecesOfALongPaste(t *testing.T) {
+	line := "set k " + strings.Repeat("東京\u00a0é", 30_000)
+	terminal := &rawTerminal{input: bufio.NewReader(strings.NewReader(line + "\r")), pasteGap: time.Hour}
+	key, _ := terminal.GetKey()
+	if got := key + terminal.pendingText(); got != line {
+		t.Errorf("the first keystroke inserts %d bytes, want all %d", len(got), len(line))
+	}
+}
+
+func TestPendingText_LosesNothingThatArrivesAfterAPause(t *testing.T) {
+	input, keyboard := io.Pipe()
+	terminal := &rawTerminal{input: bufio.NewReader(input)}
+	var got string
+	for _, piece := range []string{"ab\xc3", "\xa9cd", "\r"} {
+		go io.WriteString(keyboard, piece)
+		key, _ := terminal.GetKey()
+		got += key + terminal.pendingText()
+	}
+	if want := "abécd\r"; got != want {
+		t.Errorf("the editor received %q, want %q", got, want)
 	}
 }
