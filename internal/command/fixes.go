@@ -81,6 +81,9 @@ const (
 	// pending entries instead of entries times groups. LINSERT and LREM can be rejected by their own
 	// search, and a string that DEL removes or BITOP replaces no longer counts against Limits.Growth.
 	FixWorkWeights = Fix(clusterversion.V6)
+	// FixJSONLimitErrors adds to the errors for JSON's nesting, paths and regular expressions what the
+	// limit is, and that the command was not executed.
+	FixJSONLimitErrors = Fix(clusterversion.V6)
 )
 
 // In reports whether the fix applies to entries of cluster version v.

@@ -85,6 +85,9 @@ var fixCases = []fixCase{{
 	setup:    lines("SETRANGE {a}scanned 60000 x"),
 	settings: map[string]string{"work-limit": "10000"},
 	request:  words("BITOP OR {a}weighted" + strings.Repeat(" {a}scanned", 12)),
+}, {
+	name:    "JSONLimitErrors",
+	request: words("JSON.SET {a}deep $ " + strings.Repeat("[", 128) + strings.Repeat("]", 128)),
 }}
 
 // readCases lists the fixes that change only the reply of a long read; see TestRecord_Reads.

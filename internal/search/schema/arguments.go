@@ -27,7 +27,8 @@ func (a *Arguments) Fail(err error) {
 // Failf is like Fail, but formats an error with the code ERR.
 func (a *Arguments) Failf(format string, args ...any) { a.Fail(resp.Errf(format, args...)) }
 
-// FailAtLimit is like Failf, for arguments that exceed one of the limits in docs/limits.md.
+// FailAtLimit is like Failf, for arguments that are out of range or exceed one of the limits in
+// docs/limits.md.
 func (a *Arguments) FailAtLimit(format string, args ...any) {
 	a.Failf(format+"; nothing was executed", args...)
 }
@@ -61,7 +62,7 @@ func (a *Arguments) Keyword(option string) string { return strings.ToUpper(a.Nex
 func (a *Arguments) Int(option string, low, high int) int {
 	n, ok := resp.ParseInt([]byte(a.Next(option)))
 	if !ok || n < int64(low) || n > int64(high) {
-		a.Failf("%s needs an integer from %d to %d", option, low, high)
+		a.FailAtLimit("%s needs an integer from %d to %d", option, low, high)
 		return low
 	}
 	return int(n)

@@ -15,6 +15,8 @@ import (
 type budget struct {
 	call *command.Call
 	err  *resp.Error
+	// limit is the text that completes err in the reply, if the command has exceeded a limit.
+	limit string
 	// inUse is the scratch memory currently in use, in bytes, and charged is the amount that has
 	// been charged to the call so far. Releasing memory does not reduce charged.
 	inUse, charged int
@@ -38,6 +40,22 @@ func (b *budget) fail(err *resp.Error) bool {
 		b.err = err
 	}
 	return false
+}
+
+// exceed is like fail, for an error that one of this package's limits has caused.
+func (b *budget) exceed(err *resp.Error, limit string) bool {
+	if b.err == nil {
+		b.limit = limit
+	}
+	return b.fail(err)
+}
+
+// errorReply returns the reply of a command that has failed.
+func (b *budget) errorReply() *resp.Error {
+	if b.limit == "" || !b.call.Enforces(command.FixJSONLimitErrors) {
+		return b.err
+	}
+	return resp.Err(b.err.Text + b.limit)
 }
 
 // work charges the given number of elementary operations and reports whether the command may

@@ -25,10 +25,18 @@ var (
 // Errors for limits that are specific to VegaDB.
 var (
 	errTooLarge    = command.ErrDocumentTooLarge
-	errLongPath    = resp.Err("the path is longer than 64 KiB; the command was not executed")
+	errLongPath    = resp.Err("the path is longer than 64 KiB")
 	errManyMatches = resp.Err("the path selects the same values too often")
 	errLongPattern = resp.Err("the regular expression is too large")
 	errFormat      = resp.Err("FORMAT is not supported, except as STRING or JSON in JSON.GET and JSON.SET")
+)
+
+// These texts complete the errors for the limits in docs/limits.md. See budget.exceed.
+const (
+	notExecuted  = "; the command was not executed"
+	depthLimit   = ": JSON can be nested 127 levels deep" + notExecuted
+	nestingLimit = ": filters can be nested 32 levels deep" + notExecuted
+	patternLimit = ": the limit is 4 KiB and 10000 states" + notExecuted
 )
 
 // errNoSuch returns the error for a legacy path (one that does not start with $) that does not

@@ -43,7 +43,7 @@ func execute(do func(x *execution)) func(*command.Call) {
 		do(x)
 		if x.err != nil {
 			c.W.Buf = c.W.Buf[:start]
-			c.W.Error(x.err)
+			c.W.Error(x.errorReply())
 		}
 		// A command with several edits works on a private copy of the document (see transact).
 		// Discard the copy if the command failed.

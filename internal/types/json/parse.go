@@ -67,14 +67,17 @@ func (p *parser) parse(text []byte) value {
 
 // failAt reports an error at the current position. Line and column numbers start at 1, and columns
 // are counted in bytes.
-func (p *parser) failAt(problem string) bool {
+func (p *parser) failAt(problem string) bool { return p.fail(p.errorAt(problem)) }
+
+// errorAt returns the error that failAt records.
+func (p *parser) errorAt(problem string) *resp.Error {
 	if p.at == len(p.text) {
 		problem = "EOF while parsing a value"
 	}
 	before := p.text[:p.at]
 	line := 1 + bytes.Count(before, []byte{'\n'})
 	column := min(p.at+1, len(p.text)) - (bytes.LastIndexByte(before, '\n') + 1)
-	return p.fail(resp.Errf("%s at line %d column %d", problem, line, column))
+	return resp.Errf("%s at line %d column %d", problem, line, column)
 }
 
 // peek skips whitespace and returns the next byte, or 0 at the end of the input.
@@ -217,7 +220,7 @@ func (p *parser) plainText() []byte {
 // container parses an array or an object. closer is its closing bracket.
 func (p *parser) container(t tag, closer byte) bool {
 	if p.depth == maxDepth {
-		return p.failAt(errTooDeep.Text)
+		return p.exceed(p.errorAt(errTooDeep.Text), depthLimit)
 	}
 	p.at++
 	p.depth++

@@ -95,7 +95,7 @@ func (p *pathParser) parse(text []byte, dst *path) bool {
 	p.nesting = 0
 	switch {
 	case len(text) > maxPathBytes:
-		return p.fail(errLongPath)
+		return p.exceed(errLongPath, notExecuted)
 	case !p.work(1 + len(text)/4), !p.borrow(scratchPerByte * len(text)):
 		return false
 	// "." is the legacy root. A JSONPath starts with $, which is skipped, and a legacy path may
@@ -111,8 +111,11 @@ func (p *pathParser) parse(text []byte, dst *path) bool {
 }
 
 // expected reports a syntax error at the current position, which is counted in bytes starting at 1.
-func (p *pathParser) expected(what string) bool {
-	return p.fail(resp.Errf("invalid path: expected %s at position %d", what, p.at+1))
+func (p *pathParser) expected(what string) bool { return p.fail(p.errorAt(what)) }
+
+// errorAt returns the error that expected records.
+func (p *pathParser) errorAt(what string) *resp.Error {
+	return resp.Errf("invalid path: expected %s at position %d", what, p.at+1)
 }
 
 // next returns the next byte without consuming it, or 0 at the end of the input.

@@ -53,7 +53,7 @@ func (p *pathParser) checkLiteralPattern(c *condition) bool {
 	if c.op != opMatches || v == nil || !v.is(String) {
 		return true
 	}
-	return parseSteps(v.body()) <= maxParseSteps || p.fail(errLongPattern)
+	return parseSteps(v.body()) <= maxParseSteps || p.exceed(errLongPattern, patternLimit)
 }
 
 // checkPatterns implements Spec.Check for writes. It rejects a path with an oversized pattern
@@ -66,7 +66,7 @@ func (w writePaths) checkPatterns(args [][]byte) error {
 		}
 		p := pathParser{budget: unlimited()}
 		if !p.parse(args[at], new(path)) && p.err == errLongPattern {
-			return errLongPattern
+			return p.errorReply()
 		}
 	}
 	return nil
@@ -132,7 +132,7 @@ func compile(b *budget, text []byte) *pattern {
 	const scratchPerStep, stepsPerState, scratchPerState = 16, 8, 128
 	steps := parseSteps(text)
 	if steps > maxParseSteps {
-		b.fail(errLongPattern)
+		b.exceed(errLongPattern, patternLimit)
 		return new(pattern)
 	}
 	p := &pattern{text: bytes.Clone(text), scratch: scratchPerStep * steps}
@@ -146,7 +146,7 @@ func compile(b *budget, text []byte) *pattern {
 	}
 	p.states = statesOf(tree)
 	if p.states > maxStates {
-		b.fail(errLongPattern)
+		b.exceed(errLongPattern, patternLimit)
 		return p
 	}
 	p.scratch += scratchPerState * p.states

@@ -22,7 +22,7 @@ func (x *execution) transact() {
 // checkDepth fails the command if storing the parsed values inside depth enclosing containers would
 // exceed maxDepth.
 func (x *execution) checkDepth(depth int) bool {
-	return depth+x.parser.deepest <= maxDepth || x.fail(errTooDeep)
+	return depth+x.parser.deepest <= maxDepth || x.exceed(errTooDeep, depthLimit)
 }
 
 // location is the concrete path to one value that a path has matched.
