@@ -43,10 +43,6 @@ func processTime() time.Duration {
 // manyKeyForms returns the different ways to send a command's large request. Each form is a
 // sequence of encoded commands.
 func manyKeyForms(spec *command.Spec, keys manyKeys) [][]string {
-	const maxWatched = 1<<16 - 1
-	if spec.Name == "watch" {
-		keys.strings = keys.strings[:maxWatched]
-	}
 	request := keys.request(spec)
 	line := resptest.Inline
 	switch spec.Name {

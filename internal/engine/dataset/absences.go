@@ -14,10 +14,14 @@ import (
 
 const (
 	// A token is tracked exactly until about absenceShards × absencesPerGeneration (131,072) other
-	// absent keys are being watched, which is twice as many as one transaction may watch. With both
-	// generations full, the tokens use about 9 MiB.
+	// absent keys are being watched. With both generations full, the tokens use about 9 MiB.
 	absenceShards         = 64
 	absencesPerGeneration = 2048
+	// So that one transaction can watch more keys than that, a generation that is younger than
+	// absenceBurst keeps growing, up to one token per bufferBytesPerAbsence of buffer-limit. By
+	// default that is about a million tokens per generation, and 72 MiB for both.
+	absenceBurst          = 10 * time.Second
+	bufferBytesPerAbsence = 1 << 10
 	// absenceBuckets is the number of groups of keys whose latest write a shard records.
 	absenceBuckets = 128
 	// absenceLifetime is how long tokens are retained after the most recent WATCH of an absent key.
@@ -36,6 +40,7 @@ const (
 // carries an AbsenceGuard, which is evaluated when the entry takes its place in the log.
 type Absences struct {
 	observation *store.Observation
+	bufferLimit func() int64
 	seed        maphash.Seed
 	active      atomic.Bool // whether writes are being observed; written only while mu is held
 	shards      [absenceShards]absenceShard
@@ -51,6 +56,7 @@ type absenceShard struct {
 	// recent and older map the hash of a key to its token, until the key is written. To bound the
 	// memory, a full recent replaces older.
 	recent, older map[uint64]uint64
+	recentSince   time.Time
 	// writtenAfter holds the value of last at the latest write to any key in each bucket. It vouches
 	// for a token that has been dropped from the maps, unless a neighboring key was written.
 	writtenAfter *[absenceBuckets]uint64
@@ -60,8 +66,9 @@ type absenceShard struct {
 
 // init prepares a for use. Each shard starts at a random token, so that tokens issued by another
 // process are almost certain to fall outside its range.
-func (a *Absences) init(o *store.Observation) {
+func (a *Absences) init(o *store.Observation, bufferLimit func() int64) {
 	a.observation = o
+	a.bufferLimit = bufferLimit
 	a.seed = maphash.MakeSeed()
 	for i := range a.shards {
 		s := &a.shards[i]
@@ -103,12 +110,22 @@ func (a *Absences) Issue(key []byte) (token uint64) {
 	if s.writtenAfter == nil {
 		s.writtenAfter = new([absenceBuckets]uint64)
 	}
-	if s.recent == nil || len(s.recent) == absencesPerGeneration {
+	if s.recent == nil || a.isFull(s) {
 		s.older = s.recent
 		s.recent = map[uint64]uint64{}
+		s.recentSince = time.Now()
 	}
 	s.recent[hash] = token
 	return token
+}
+
+// isFull reports whether a locked shard must begin a new generation.
+func (a *Absences) isFull(s *absenceShard) bool {
+	if len(s.recent) < absencesPerGeneration {
+		return false
+	}
+	burstLimit := a.bufferLimit() / bufferBytesPerAbsence / absenceShards
+	return int64(len(s.recent)) >= burstLimit || time.Since(s.recentSince) > absenceBurst
 }
 
 // Revoke invalidates the token of the changed key, if there is one. It must be called after every

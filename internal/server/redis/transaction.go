@@ -55,9 +55,7 @@ type transactionBuffers struct {
 var transactionPool = sync.Pool{New: func() any { return new(transactionBuffers) }}
 
 const (
-	// maxWatchedKeys stays below the number of missing keys whose absence a partition can prove.
-	maxWatchedKeys = 1 << 16
-	argOverhead    = 32 // memory used by an argument in addition to its bytes
+	argOverhead = 32 // memory used by an argument in addition to its bytes
 	// maxPooledTransactionBytes is the size of the largest transaction whose buffers are returned
 	// to the pool.
 	maxPooledTransactionBytes = 8 << 10
@@ -70,8 +68,6 @@ var (
 	errWatchInMulti        = resp.Err("WATCH inside MULTI is not allowed")
 	errExecAbort           = resp.NewError("EXECABORT", "Transaction discarded because of previous errors.")
 	errTransactionTooLarge = resp.Err("the transaction is too large for max-query-bytes; nothing was executed")
-	errTooManyWatched      = resp.Errf(
-		"too many watched keys: a connection may watch at most %d; nothing was executed", maxWatchedKeys)
 )
 
 // memoryOf returns the number of bytes needed to store a copy of args.

@@ -34,17 +34,8 @@ func redirects(code string) bool {
 // obtain their current versions, which EXEC later verifies. Subsequent commands wait until the
 // versions have arrived.
 func handleWatch(s *frontEnd, cmd call) {
-	t := &s.transaction
-	added := t.unwatched(cmd.args[1:])
-	switch {
-	case t.open:
-		s.out.Error(errWatchInMulti)
-		return
-	case len(t.watched)+len(added) > maxWatchedKeys:
-		s.out.Error(errTooManyWatched)
-		return
-	case t.bytes+memoryOf(added) > int(s.settings().MaxQueryBytes):
-		s.out.Error(errTransactionTooLarge)
+	if err := s.checkWatch(cmd.args[1:]); err != nil {
+		request.WriteError(s.out, err)
 		return
 	}
 	keys := request.CloneArgs(cmd.args[1:])
@@ -72,12 +63,28 @@ func handleWatch(s *frontEnd, cmd call) {
 	}
 }
 
-// unwatched returns the keys that the connection is not watching yet, each of them once. It stops
-// when it has found more than a connection may watch.
+// maxWatchedBeforeV6 is the number of missing keys whose absence a node of release 0.5.0 can prove.
+// With more of them, EXEC could abort on every attempt.
+const maxWatchedBeforeV6 = 1 << 16
+
+// checkWatch returns an error if the connection may not watch keys in addition to its current ones.
+func (s *frontEnd) checkWatch(keys [][]byte) error {
+	t := &s.transaction
+	if t.open {
+		return errWatchInMulti
+	}
+	added := t.unwatched(keys)
+	if t.bytes+memoryOf(added) > int(s.settings().MaxQueryBytes) {
+		return errTransactionTooLarge
+	}
+	return s.shared.CheckCountBeforeV6(len(t.watched)+len(added), maxWatchedBeforeV6, "watched keys")
+}
+
+// unwatched returns the keys that the connection is not watching yet, each of them once.
 func (t *transaction) unwatched(keys [][]byte) (added [][]byte) {
 	seen := map[string]bool{}
 	for _, key := range keys {
-		if !t.isWatched[string(key)] && !seen[string(key)] && len(added) <= maxWatchedKeys {
+		if !t.isWatched[string(key)] && !seen[string(key)] {
 			seen[string(key)] = true
 			added = append(added, key)
 		}

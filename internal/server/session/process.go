@@ -139,10 +139,16 @@ func (p *Process) versionGate() *clusterversion.Gate {
 // CheckArgumentCount returns an error if some node of the cluster could not decode a command with n
 // arguments.
 func (p *Process) CheckArgumentCount(n int) error {
-	if n <= wire.MaxArgsBeforeV6 {
+	return p.CheckCountBeforeV6(n, wire.MaxArgsBeforeV6, "arguments in a command")
+}
+
+// CheckCountBeforeV6 returns an error if a request has n items, which is more than the limit of
+// release 0.5.0, and the cluster may still have a node of that release.
+func (p *Process) CheckCountBeforeV6(n, limit int, items string) error {
+	if n <= limit {
 		return nil
 	}
-	feature := fmt.Sprintf("a command with more than %d arguments", wire.MaxArgsBeforeV6)
+	feature := fmt.Sprintf("using more than %d %s", limit, items)
 	if err := p.versionGate().Check(feature, clusterversion.V6); err != nil {
 		return wire.NewError(wire.InvalidArgument, err.Error()+"; nothing was executed")
 	}
