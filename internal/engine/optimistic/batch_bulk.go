@@ -89,12 +89,20 @@ func (b *jobBatch) extraTime() time.Duration {
 // usually the lists of a work queue. The commit would fail anyway, so restarting saves most of a
 // run and a rejected commit. The next attempt reserves only the keys that have been discovered so
 // far.
-func (b *jobBatch) restartEarly() bool {
-	const firstKeys = 64
+func (b *jobBatch) restartEarly(now time.Time) bool {
+	const (
+		firstKeys = 64
+		// A transaction asks before each command, which is much cheaper than looking up firstKeys.
+		interval = time.Millisecond
+	)
 	j := b.ws.job
 	if !b.isBulk || b.listed || j.scope != Coordinated || j.conflicts > 0 || b.ws.writes == 0 {
 		return false
 	}
+	if now.Sub(j.firstKeysChecked) < interval {
+		return false
+	}
+	j.firstKeysChecked = now
 	if !slices.ContainsFunc(b.used[:min(len(b.used), firstKeys)], b.hasNewerVersion) {
 		return false
 	}

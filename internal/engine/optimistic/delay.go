@@ -47,6 +47,8 @@ type crossPartitionState struct {
 	rejections     int
 	restartedEarly bool // see jobBatch.restartEarly
 	deadlineIsNear bool // see isDelayed
+	// firstKeysChecked is when jobBatch.restartEarly last looked for a conflict.
+	firstKeysChecked time.Time
 }
 
 // isDelayed reports whether j is waiting for a delay to elapse. A job does not wait for a stalled

@@ -74,7 +74,7 @@ func (s *Scripts) checkStop(b *jobBatch, since time.Time) error {
 	if pastDeadline || (j.timeLimit > 0 && took > j.timeLimit) {
 		return errTooLate
 	}
-	if b.restartEarly() {
+	if b.restartEarly(now) {
 		return errPostponed
 	}
 	timeout := time.Duration(s.timeout.Load())
