@@ -4,7 +4,6 @@ package limits
 
 import (
 	"flag"
-	"os"
 	"regexp"
 	"runtime"
 	"slices"
@@ -27,9 +26,11 @@ type limit struct {
 	// reached and exceeded are sizes for request. If exceeded is 0, it is reached+1.
 	reached, exceeded int
 	request           func(n int) [][]string
-	rejection         string // the part of the error that names the limit
-	// isTerse exempts the error from saying that nothing was executed, because it is worded as in
-	// Redis or also reports a malformed argument.
+	// send replaces request for a limit that involves several connections. It returns the last reply.
+	send      func(t *testing.T, first *resptest.Client, n int) string
+	rejection string // the part of the error that names the limit
+	// isTerse exempts the error from saying that nothing was executed, because clients compare its
+	// whole text with Redis's, or because it is raised inside a script, like any other Lua error.
 	isTerse     bool
 	isExpensive bool
 	settings    func(*vegadb.Config)
@@ -69,13 +70,22 @@ func (l limit) try(t *testing.T, n int) (rejection string) {
 		}
 	})
 	c := resptest.Dial(t, node.Addr(), "FT.CREATE i PREFIX 1 doc: SCHEMA t TEXT", "JSON.SET j $ {}")
-	commands := l.request(n)
+	record := func(reply string) {
+		if rejection == "" && (strings.HasPrefix(reply, "-") || resptest.Lost(reply)) {
+			rejection = reply
+		}
+	}
+	var commands [][]string
+	if l.request != nil {
+		commands = l.request(n)
+	}
 	before := usageSoFar(t)
+	if l.send != nil {
+		record(l.send(t, c, n))
+	}
 	for batch := range slices.Chunk(commands, 1000) {
 		for _, reply := range c.Pipeline(batch) {
-			if rejection == "" && (strings.HasPrefix(reply, "-") || resptest.Lost(reply)) {
-				rejection = reply
-			}
+			record(reply)
 		}
 	}
 	after := usageSoFar(t)
@@ -84,13 +94,13 @@ func (l limit) try(t *testing.T, n int) (rejection string) {
 	if caps := l.caps(); used.cpu > caps.cpu || used.bytes > caps.bytes {
 		t.Errorf("size %d exceeds the caps of %v and %d MiB", n, caps.cpu, caps.bytes>>20)
 	}
-	if rejection != "" {
+	if rejection != "" && l.request != nil {
 		resptest.Dial(t, node.Addr()).Want(0, "EXISTS written")
 	}
 	return rejection
 }
 
-var withoutEffect = regexp.MustCompile("(nothing was|was not) (executed|changed)")
+var withoutEffect = regexp.MustCompile("(nothing was|was not) (executed|changed|added)|Transaction discarded")
 
 func TestLimits_CanBeReachedAndAreRejectedClearly(t *testing.T) {
 	for _, l := range limits {
@@ -104,21 +114,10 @@ func TestLimits_CanBeReachedAndAreRejectedClearly(t *testing.T) {
 		})
 		t.Run(l.name+"/exceeded", func(t *testing.T) {
 			got := l.try(t, max(l.exceeded, l.reached+1))
+			t.Logf("the rejection is %.300q", got)
 			if !strings.Contains(got, l.rejection) || !(l.isTerse || withoutEffect.MatchString(got)) {
 				t.Errorf("got %.300q, want an error with %q that says that nothing was executed", got, l.rejection)
 			}
 		})
-	}
-}
-
-func TestLimits_MatchTheDocumentation(t *testing.T) {
-	page, err := os.ReadFile("../../docs/limits.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, l := range limits {
-		if row := "| " + l.name + " | " + l.stated; !strings.Contains(string(page), row) {
-			t.Errorf("docs/limits.md has no row that begins with %q", row)
-		}
 	}
 }

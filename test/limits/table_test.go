@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"testing"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // command returns the words of line, followed by more.
@@ -92,15 +94,59 @@ var limits = []limit{
 		},
 	},
 	{
-		name: "Keys in `WATCH`", stated: "65,536", reached: 65_536, rejection: "at most 65536", isExpensive: true,
+		name: "Keys in `WATCH`", stated: "`max-query-bytes`", reached: 400_000, exceeded: 450_000,
+		rejection: "max-query-bytes", isExpensive: true,
+		settings: func(c *vegadb.Config) {
+			c.MaxValueBytes = 1 << 20
+			c.MaxQueryBytes = 16 << 20
+		},
 		request: func(n int) [][]string {
 			watch := one("WATCH", numbered(n, "k#")...)
 			return slices.Concat(watch, watch, one("MULTI"), one("SET k0 1"), one("EXEC"))
 		},
 	},
 	{
+		name: "Reply", stated: "`output-limit`", reached: 15, exceeded: 17, rejection: "output-limit",
+		settings: func(c *vegadb.Config) {
+			c.MaxValueBytes = 1 << 20
+			c.OutputLimit = 4 << 20
+		},
+		request: func(n int) [][]string {
+			return slices.Concat(one("SET k", text(256<<10)),
+				one("MULTI"), one("SET written 1"), one("MGET", numbered(n, "k")...), one("EXEC"))
+		},
+	},
+	{
+		name: "Work of a request", stated: "`work-limit`", reached: 5, exceeded: 200, rejection: "work-limit",
+		settings: func(c *vegadb.Config) { c.WorkLimit = 10_000 },
+		request: func(n int) [][]string {
+			return slices.Concat(one("SADD s", numbered(1000, "m#")...),
+				one("MULTI"), one("SET written 1"), each(n, "SUNIONSTORE copy s"), one("EXEC"))
+		},
+	},
+	{
+		name: "Databases", stated: "`databases` (16)", reached: 16, rejection: "DB index is out of range", isTerse: true,
+		request: func(n int) [][]string { return each(n, "SELECT #") },
+	},
+	{
+		name: "Connections", stated: "`max-connections`", reached: 20,
+		rejection: "max number of clients", isTerse: true,
+		settings: func(c *vegadb.Config) { c.MaxConnections = 20 },
+		send: func(t *testing.T, first *resptest.Client, n int) (reply string) {
+			for range n - 1 {
+				reply = resptest.Dial(t, first.RemoteAddr().String()).Do("GET k")
+			}
+			return reply
+		},
+	},
+	{
 		name: "Client name", stated: "1,024 bytes", reached: 1024, rejection: "1024 bytes",
 		request: func(n int) [][]string { return one("CLIENT SETNAME", text(n)) },
+	},
+	{
+		name: "Subscriptions of a client", stated: "32 MiB", reached: 30, exceeded: 33, rejection: "32 MiB",
+		isExpensive: true,
+		request:     func(n int) [][]string { return each(n, "SUBSCRIBE #"+text(1<<20)) },
 	},
 	{
 		name: "Prefixes in `CLIENT TRACKING`", stated: "1,000", reached: 1000, rejection: "at most 1000",
@@ -116,8 +162,29 @@ var limits = []limit{
 	},
 	{
 		name: "Chain in a script", stated: "About 16,000 terms", reached: 15_900, exceeded: 16_100,
-		rejection: "too many syntax levels", isTerse: true,
-		request: func(n int) [][]string { return one("EVAL", "local a = 1 return a"+strings.Repeat("+a", n), "0") },
+		rejection: "too many syntax levels (the limit is 16000)",
+		request:   func(n int) [][]string { return one("EVAL", "local a = 1 return a"+strings.Repeat("+a", n), "0") },
+	},
+	{
+		name: "Lua values of a script", stated: "80 MiB", reached: 70 << 20, exceeded: 90 << 20,
+		rejection: "not enough memory", isExpensive: true, isTerse: true,
+		request: func(n int) [][]string { return one("EVAL", "return #string.rep('x', ARGV[1])", "0", strconv.Itoa(n)) },
+	},
+	{
+		name: "Compiled code", stated: "64 MiB, and an eighth of `buffer-limit`", reached: 5, exceeded: 100,
+		rejection: "buffer-limit", isExpensive: true,
+		settings: func(c *vegadb.Config) {
+			c.MaxValueBytes = 1 << 20
+			c.OutputLimit = 8 << 20
+			c.BufferLimit = 16 << 20
+		},
+		request: func(n int) (commands [][]string) {
+			for i := range n {
+				code := strings.Join(numbered(100, strings.Replace(shortFunction, "f#", fmt.Sprint("f", i, "_#"), 1)), "")
+				commands = append(commands, loadLibrary(fmt.Sprint("l", i), code))
+			}
+			return commands
+		},
 	},
 	{
 		name: "Size of all libraries", stated: "1 MiB", reached: 12_800, exceeded: 25_000,
@@ -134,6 +201,10 @@ var limits = []limit{
 			}
 			return commands
 		},
+	},
+	{
+		name: "Libraries", stated: "1,024 | A library's name can have 256 bytes", reached: 256, rejection: "256",
+		request: func(n int) [][]string { return [][]string{loadLibrary(text(n), numbered(1, shortFunction)[0])} },
 	},
 	{
 		name: "Size of all users", stated: "1 MiB", reached: 1000, exceeded: 1050, rejection: "1 MiB", isExpensive: true,
@@ -153,12 +224,20 @@ var limits = []limit{
 		request: func(n int) [][]string { return one("ACL SETUSER", text(n)) },
 	},
 	{
-		name: "JSON nesting", stated: "127 levels", reached: 127, rejection: "recursion limit", isTerse: true,
+		name: "JSON nesting", stated: "127 levels", reached: 127, rejection: "127 levels",
 		request: func(n int) [][]string { return one("JSON.SET written $", nested(n, "[", "", "]")) },
 	},
 	{
 		name: "JSON path", stated: "64 KiB", reached: 64 << 10, rejection: "64 KiB",
 		request: func(n int) [][]string { return one("JSON.GET j", "$."+text(n-2)) },
+	},
+	{
+		name: "JSON path", stated: "64 KiB | Its filters can be nested 32 levels", reached: 32, rejection: "32 levels",
+		request: func(n int) [][]string { return one("JSON.GET j", "$[?"+nested(n-1, "(", "@.a", ")")+"]") },
+	},
+	{
+		name: "Regular expression in a path", stated: "4 KiB", reached: 4 << 10, rejection: "4 KiB",
+		request: func(n int) [][]string { return one("JSON.DEL j", `$[?(@.a =~ "`+text(n)+`")]`) },
 	},
 	{
 		name: "Search indexes", stated: "1,000", reached: 1000, rejection: "1000 indexes", isExpensive: true,
@@ -181,7 +260,7 @@ var limits = []limit{
 		},
 	},
 	{
-		name: "Dimensions of a vector", stated: "32,768", reached: 32_768, rejection: "to 32768", isTerse: true,
+		name: "Dimensions of a vector", stated: "32,768", reached: 32_768, rejection: "to 32768",
 		request: func(n int) [][]string {
 			return one("FT.CREATE x SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DISTANCE_METRIC L2 DIM", strconv.Itoa(n))
 		},
@@ -207,6 +286,14 @@ var limits = []limit{
 		request: func(n int) [][]string { return search("w'" + text(n) + "'") },
 	},
 	{
+		name: "Vector distances that a query yields", stated: "16", reached: 16, rejection: "limit is 16",
+		request: func(n int) [][]string {
+			query := strings.Join(numbered(n, "@v:[VECTOR_RANGE 1 $p]=>{$YIELD_DISTANCE_AS: d#}"), " ")
+			return slices.Concat(one("FT.CREATE x SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DISTANCE_METRIC L2 DIM 1"),
+				one("FT.SEARCH x", query, "PARAMS", "2", "p", "four", "DIALECT", "2"))
+		},
+	},
+	{
 		name: "Options of a search", stated: "4,096", reached: 4096, rejection: "4096 options",
 		request: func(n int) [][]string { return one("FT.SEARCH i *", numbered(n, "VERBATIM")...) },
 	},
@@ -215,7 +302,7 @@ var limits = []limit{
 		request: func(n int) [][]string { return one("FT.AGGREGATE i * LOAD", counted(n-1, "@p#")...) },
 	},
 	{
-		name: "`LIMIT` in `FT.SEARCH`", stated: "1,000,000", reached: 1_000_000, rejection: "to 1000000", isTerse: true,
+		name: "`LIMIT` in `FT.SEARCH`", stated: "1,000,000", reached: 1_000_000, rejection: "to 1000000",
 		request: func(n int) [][]string { return one("FT.SEARCH i * LIMIT 0", strconv.Itoa(n)) },
 	},
 	{

@@ -59,6 +59,17 @@ func TestJoin_AddsAMember(t *testing.T) {
 	}
 }
 
+func TestJoin_StopsAtMaxMembers(t *testing.T) {
+	m := boot(1, 3)
+	for n := 1; n < MaxMembers-1; n++ {
+		if _, r := (&Join{Cluster: testCluster, Node: describe(n)}).apply(m.State); r.Code != OK {
+			t.Fatalf("node %d was rejected: %s", n, r.Text)
+		}
+	}
+	m.join(t, MaxMembers-1)
+	m.mustReject(t, LimitReached, &Join{Cluster: testCluster, Node: describe(MaxMembers)})
+}
+
 func TestJoin_RejectsInvalidAndConflictingNodes(t *testing.T) {
 	m := boot(4, 3)
 	m.join(t, 1)

@@ -76,8 +76,8 @@ func (l *Libraries) check() Result {
 		inOrder := i == 0 || l.All[i-1].Name < lib.Name
 		if !validName || !inOrder {
 			return newResult(Invalid,
-				"the function libraries are not sorted by name, or a name is not 1 to %d bytes of text",
-				maxLibraryName)
+				"the function libraries are not sorted by name, or a name is not 1 to %d bytes of text; "+
+					"nothing was changed", maxLibraryName)
 		}
 		size += len(lib.Name) + len(lib.Code)
 	}

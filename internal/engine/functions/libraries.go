@@ -116,7 +116,7 @@ func compiledBytes(all []library) (n int) {
 func (f *Libraries) checkSize(all, before []library) error {
 	if limit := script.CodeBytes(f.opts.Buffers.Base()); compiledBytes(all) > max(limit, compiledBytes(before)) {
 		return resp.Errf("the compiled libraries would need more than %d bytes; delete a library or "+
-			"raise buffer-limit", limit)
+			"raise buffer-limit; nothing was changed", limit)
 	}
 	return nil
 }

@@ -27,7 +27,8 @@ const (
 // Errors returned by the subscribe commands. They are shared and must not be modified.
 var (
 	errTooManySubscriptions = resp.Errf(
-		"too many subscriptions: a client's subscriptions may use at most %d MiB", maxSubscriptionBytes>>20)
+		"too many subscriptions: a client's subscriptions may use at most %d MiB; this one was not added",
+		maxSubscriptionBytes>>20)
 	errBufferLimit = resp.NewError("OOM", "more subscriptions would exceed buffer-limit or the memory budget")
 )
 
