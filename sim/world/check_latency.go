@@ -100,14 +100,20 @@ func (l latencies) check(usual time.Duration, percent int) error {
 }
 
 // keepWriting writes to all partitions for the given time, and ignores failures. A slow disk shows
-// only while it is used.
+// only while it is used, so keepWriting also loads scripts if the meta group's leader has no replica
+// of a partition.
 func (w *World) keepWriting(length time.Duration) {
 	ctx, cancel := timeLimit(length)
 	defer cancel()
 	u := &user{worker: &worker{w: w, network: w.operator.network}, rng: w.operator.rng}
 	router := &redisConn{u: u, only: w.router.machine, port: routerPort}
 	defer router.close()
-	for sleepAbout(ctx, u.rng, 100) {
+	hasMetaLeader := func(g group) bool { return slices.Contains(g.voters, w.placed.Meta.Leader) }
+	isMetaLeaderIdle := !slices.ContainsFunc(groupsOf(w.placed)[1:], hasMetaLeader)
+	for round := 0; sleepAbout(ctx, u.rng, 100); round++ {
 		router.do(ctx, "set", keyIn(new(pick(u.rng, w.placed.Partitions))), "")
+		if isMetaLeaderIdle && round%10 == 0 {
+			router.do(ctx, "script", "load", fmt.Sprint("return ", u.rng.Uint32()))
+		}
 	}
 }
