@@ -48,6 +48,8 @@ type slowKey struct {
 	reached, release chan struct{}
 	runs             atomic.Int32
 	work             int // amount of work that each read reports
+	// duration, unless it is zero, is how long each read blocks. The test then does not release it.
+	duration time.Duration
 }
 
 var (
@@ -106,6 +108,10 @@ func (k *slowKey) delay(c *command.Call) {
 	c.AddWork(k.work)
 	if k.runs.Add(1) == 1 {
 		close(k.reached)
+	}
+	if k.duration > 0 {
+		time.Sleep(k.duration)
+		return
 	}
 	<-k.release
 }

@@ -42,7 +42,8 @@ func (b *jobBatch) runsLong() bool {
 
 // handleSlowJob is called when the running job has become slow, and tries to move it out of its
 // lane. It returns errPostponed if the job must instead restart later, either because earlier jobs
-// in the batch are waiting to be committed or because too many slow jobs are already running.
+// in the batch are waiting to be committed or because too many slow jobs are already running. It
+// returns request.ErrNeedsCoordinator if the job must restart with a reservation.
 func (b *jobBatch) handleSlowJob() error {
 	// Earlier jobs of this attempt must commit first. This job then restarts at the front of a
 	// batch.
@@ -52,6 +53,11 @@ func (b *jobBatch) handleSlowJob() error {
 	}
 	if !b.pipeline.drain() || !b.continueAsSlow() {
 		return errPostponed
+	}
+	b.extraTime() // called to determine b.isBulk, which a single command can become too
+	if j := b.taken[0]; b.isBulk && j.isRedirectedRead() {
+		j.restartedEarly = true
+		return request.ErrNeedsCoordinator
 	}
 	return nil
 }

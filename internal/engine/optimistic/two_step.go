@@ -28,6 +28,9 @@ import (
 // coordinator first tries the two steps again, because it usually leads the partitions involved and
 // can avoid the round trip during which the keys could change. Only if that also fails does the job
 // take the general path, which can reserve its keys to hold off writers.
+//
+// An attempt of a bulk job (batch_bulk.go) is too expensive for that. Like a bulk job that writes, it
+// reserves its keys after its first conflict.
 
 const (
 	// maxReadAttempts is the usual limit on the number of attempts that a TwoStep job makes on one
@@ -88,7 +91,7 @@ func (c *clusterCommitter) confirmEach() (finished int) {
 				return false
 			}
 			j.fail(request.ErrNeedsCoordinator)
-		case j.delayIfStalled(c.View), j.prepareRetry(confirmation, quick):
+		case j.delayIfStalled(c.View), !c.isBulk && j.prepareRetry(confirmation, quick):
 			return false
 		default:
 			j.fail(request.ErrNeedsCoordinator)
@@ -121,6 +124,12 @@ func (j *job) prepareRetry(failed *remote.Confirmation, quick bool) bool {
 	}
 	promising := !j.slow && (quick || j.confirmation != nil)
 	return j.conflicts < maxReadAttempts || (promising && j.conflicts < maxPromisingAttempts)
+}
+
+// isRedirectedRead reports whether j is a TwoStep job that was sent to the coordinator, which happens
+// after a conflict on another node, and whose keys are known without running it.
+func (j *job) isRedirectedRead() bool {
+	return j.scope == TwoStep && j.request.ForCoordinator && !j.hasScript
 }
 
 // promote converts a TwoStep job that needs the coordinator into a Coordinated job, provided that

@@ -102,6 +102,10 @@ func (p *Pipeline) recordCoordinatorFailure(c *Call) {
 		return
 	}
 	c.coordinator.isNeeded = true
+	// A large read learns of a conflict only at its end, and the coordinator has to run it again.
+	if c.ReadOnly && !c.ToCoordinator && !c.Blocks && c.scope != native {
+		c.setDeadline(p.now.Add(p.env.Timeout()))
+	}
 	// In a transaction, there is no telling which of the scripts was responsible.
 	if c.Form == forward.Single && c.contents.hasScript {
 		p.shared.crossPartitionScripts.Add(c.Commands[0].Args[1], p.now.UnixMilli())
