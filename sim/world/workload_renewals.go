@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
 
@@ -70,7 +71,7 @@ func (l *renewals) runRound(ctx context.Context) {
 		reading.Go(func() { r.read(ctx, u) })
 	}
 	began := time.Now()
-	r.record(began, 0, l.extend(ctx, r, l.rng.IntN(2) == 0), true)
+	r.record(began, 0, l.extend(ctx, r), true)
 	reading.Wait()
 	began = time.Now()
 	r.record(began, 0, l.redis.do(ctx, append([]string{"mget"}, r.keys...)...), false)
@@ -86,21 +87,40 @@ func (r *renewalRound) eval(script string, args ...string) []string {
 	return slices.Concat([]string{"eval", script, strconv.Itoa(renewalKeys)}, r.keys, args)
 }
 
-// extend extends all keys with a script, optionally in a transaction that also watches a key. The reply
-// has one element per key.
-func (l *renewals) extend(ctx context.Context, r *renewalRound, inTransaction bool) lincheck.Reply {
-	command := r.eval(`local r = {} for i, key in ipairs(KEYS) do r[i] = redis.call('EXPIRE', key, 60) end return r`)
-	if !inTransaction {
-		return l.redis.do(ctx, command...)
+// extend extends all keys with a script, with the same script in a transaction that also watches a key,
+// or with a transaction of plain commands. The reply has one element per key.
+func (l *renewals) extend(ctx context.Context, r *renewalRound) lincheck.Reply {
+	script := r.eval(`local r = {} for i, key in ipairs(KEYS) do r[i] = redis.call('EXPIRE', key, 60) end return r`)
+	opening := [][]string{{"multi"}}
+	var queued [][]string
+	switch l.rng.IntN(3) {
+	case 0:
+		return l.redis.do(ctx, script...)
+	case 1:
+		opening = [][]string{{"watch", r.keys[renewalKeys-1]}, {"multi"}}
+		queued = [][]string{script}
+	default:
+		for _, key := range r.keys {
+			queued = append(queued, []string{"expire", key, "60"})
+		}
 	}
 	// A new connection would execute the remaining commands outside the transaction, so stop at an error.
-	for _, args := range [][]string{{"watch", r.keys[renewalKeys-1]}, {"multi"}, command} {
+	for _, args := range opening {
 		if reply := l.redis.do(ctx, args...); reply.Outcome != lincheck.OK {
 			l.redis.close()
 			return reply
 		}
 	}
-	reply := l.redis.do(ctx, "exec")
+	var pipeline []byte
+	for _, args := range append(queued, []string{"exec"}) {
+		pipeline = resp.AppendCommand(pipeline, args)
+	}
+	deadline, _ := ctx.Deadline()
+	l.redis.writeRaw(deadline, pipeline)
+	for range queued {
+		l.redis.receive(deadline) // an error also makes EXEC fail
+	}
+	reply := l.redis.receive(deadline)
 	if reply.Got == "nil" { // the watched key has expired, or its leader has changed
 		reply.Got = array()
 	}

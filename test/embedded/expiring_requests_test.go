@@ -5,9 +5,11 @@ package embedded
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
@@ -120,4 +122,41 @@ func TestExpiry_OfHashFieldsDoesNotMakeASlowScriptFail(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A short write reaches the leader just before a deadline, and is committed a round trip later. In the
+// meantime, every kind of read is sent to every kind of server.
+func TestExpiry_IsNotReportedWhileAShortWriteExtendsTheKey(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.adjust = func(_ int, c *vegadb.Config) { c.ReadConsistency = "lease" } // lets reads overtake writes
+		z := newZonedCluster(m)
+		writer := resptest.Dial(t, z.servers[0])
+		for _, c := range []struct{ create, extend, read string }{
+			{"SET $a:k 1 PXAT %d", "PERSIST $a:k", "EXISTS $a:k"},
+			{"SET $a:k 1 PXAT %d", "SET $a:k 2 XX", "EXISTS $a:k $x:absent"},
+			{"SET $a:k 1 PXAT %d", "MULTI; PEXPIRE $a:k 9000; EXEC", `EVAL_RO "return redis.call('EXISTS', KEYS[1])" 1 $a:k`},
+			{"HSETEX $a:h PXAT %d FIELDS 1 f 1", "HPERSIST $a:h FIELDS 1 f", "HEXISTS $a:h f"},
+			{"HSETEX $a:h PXAT %d FIELDS 1 f 1", "HPERSIST $a:h FIELDS 1 f",
+				`EVAL_RO "redis.call('GET', KEYS[2]) return redis.call('HEXISTS', KEYS[1], 'f')" 2 $a:h $x`},
+		} {
+			deadline := time.Now().Add(8 * roundTrip).Truncate(time.Millisecond)
+			z.send(writer, fmt.Sprintf(c.create, deadline.UnixMilli())+"; GET $a") // the read renews the lease
+			var readers sync.WaitGroup
+			for _, server := range z.servers {
+				for quarter := -4; quarter <= 4; quarter++ {
+					reader := resptest.Dial(t, server)
+					readers.Go(func() {
+						time.Sleep(time.Until(deadline) + time.Duration(quarter)*roundTrip/4)
+						reader.SendAll(z.keys.Replace(c.read))
+						if reply := reader.Receive(); reply != ":1\r\n" {
+							t.Errorf("%s at %s returned %q beside %s, want 1", c.read, server, reply, c.extend)
+						}
+					})
+				}
+			}
+			time.Sleep(time.Until(deadline) - time.Millisecond)
+			z.send(writer, c.extend)
+			readers.Wait()
+		}
+	})
 }

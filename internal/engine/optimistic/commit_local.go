@@ -43,6 +43,7 @@ func (s *localSource) takeSnapshotForReader(j *job, confirmCopies func() error) 
 	}
 	now := s.runner.Node.Now()
 	s.openWindow(now, 0)
+	s.window.inDoubt = true // the copies were examined as of an earlier time
 	for i := range s.used {
 		k := &s.used[i]
 		if command.Expired(k.expireAt, now) {
@@ -190,6 +191,11 @@ func (s *localSource) compareVersions() (conflict error) {
 		}
 	}
 	at := min(s.ws.now, s.runner.Node.Now()) // the clock may have failed to reach the window
+	if s.window.inDoubt {
+		if err := s.runner.SealExpiry(s.keyPartitions(), at); err != nil {
+			return err
+		}
+	}
 	var locks dataset.StripeLocks
 	for i := range s.used {
 		locks.Add(s.used[i].KeyLocation)

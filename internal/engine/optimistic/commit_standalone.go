@@ -61,7 +61,8 @@ func (c *standaloneCommitter) writeEntries() error {
 // consistent, unless it depends on a time that is still to come, or on an expiry that a commit in
 // flight may undo.
 func (c *standaloneCommitter) confirmReads() error {
-	if len(c.used) == 1 && c.window.lead == 0 && !command.Expired(c.used[0].expireAt, c.ws.now) {
+	isSettled := c.window.lead == 0 && !c.window.inDoubt
+	if len(c.used) == 1 && isSettled && !command.Expired(c.used[0].expireAt, c.ws.now) {
 		c.confirmed = 1
 	}
 	return c.confirmWithoutEntry(c.compareVersions)

@@ -51,6 +51,10 @@ type window struct {
 	// fields, and among the keys that a listing has visited.
 	keys, fields, listed int64
 	expiries             []int64 // all of those times, not only the earliest
+
+	// inDoubt is set if the jobs have seen an expiry that a write in flight may undo. A commit's version
+	// checks detect such a write, but jobs without a commit must wait for it.
+	inDoubt bool
 }
 
 // openWindow sets the time as of which the attempt's jobs run to lead after now.

@@ -80,6 +80,9 @@ func (c *clusterCommitter) confirmEach() (finished int) {
 	missed := errors.Is(err, errWindowMissed)
 	quick := time.Since(c.attemptBegan) < batchTime
 	return c.moveToFront(len(c.jobs), func(j *job) bool {
+		if c.window.inDoubt {
+			j.confirmation = nil // a busy key may have changed because a write extended one of its fields
+		}
 		// Every case finishes the job, except the one that returns false to run it again.
 		switch {
 		case j.outcome != outcomeOpen, j.level == wire.Local:

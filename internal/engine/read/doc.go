@@ -19,6 +19,9 @@
 // reading the keys and before sending the reply, the reader checks that the barrier is still valid.
 // A read also waits while one of its keys is locked by a cross-partition transaction (locked.go).
 //
+// On any node, a read that finds that a key has just expired first waits for the writes in flight, which
+// may extend that key (expiry.go).
+//
 // # Invariants
 //
 //   - A command or transaction sees all its keys as of a single point in time. GETBATCH and SCAN

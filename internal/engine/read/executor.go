@@ -63,6 +63,8 @@ type executor struct {
 	// stopped is set if the read was interrupted without a reply, usually because it was taking too
 	// long.
 	stopped bool
+	// inDoubt is set if the read was stopped by an expiry that it must seal first; see expiry.go.
+	inDoubt bool
 	long    *longRead // non-nil if reading pinned entries instead of the tables
 	memory  replyMemory
 }
@@ -85,6 +87,7 @@ func (x *executor) begin(r *request.Request, slots *ring.Table, pending *pending
 	x.counts = true
 	x.touches = false
 	x.stopped = false
+	x.inDoubt = false
 	x.keyCount = len(r.Checks)
 }
 
@@ -96,6 +99,7 @@ func (x *executor) begin(r *request.Request, slots *ring.Table, pending *pending
 // that it watches. In a cluster, such a request does not run while an unfinished cross-partition
 // transaction is writing one of its keys (see blockedByLock).
 func (x *executor) run(r *request.Request, partition *partition.Partition) *partition.Partition {
+	start := len(x.out.W.Buf)
 	switch r.Form {
 	case request.SingleOp:
 		partition = x.get(r)
@@ -113,6 +117,9 @@ func (x *executor) run(r *request.Request, partition *partition.Partition) *part
 			x.runCommands(r)
 		}
 		x.unlock()
+	}
+	if x.inDoubt {
+		x.discardReply(start)
 	}
 	if x.missed != nil {
 		x.reportMisses()
@@ -382,6 +389,9 @@ func (x *executor) lookUp(at dataset.KeyLocation, key []byte, e *store.Entry) (f
 		out.Position = max(out.Position, at.Partition.Found(e.Version))
 	} else {
 		out.Position = max(out.Position, at.Partition.Missing())
+	}
+	if found && at.Partition.ExpiryInDoubt(e, x.now) {
+		x.sealOrStop(at.Partition)
 	}
 	return x.recordLookup(key, e, found && !command.Expired(e.ExpireAt, x.now))
 }

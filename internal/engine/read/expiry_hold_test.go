@@ -1,7 +1,9 @@
 package read
 
 import (
+	"bytes"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -42,4 +44,45 @@ func TestExpiryHold_NobodySeesAKeyExpireThatTheCommitExtends(t *testing.T) {
 			t.Errorf("GET returned %q after the commit, want v", got)
 		}
 	})
+}
+
+// The test plays a write that arrives before a deadline, and is submitted only after a read has seen that
+// deadline pass.
+func TestExpiry_ThatAReadHasSeenIsNotUndoneByAnEarlierWrite(t *testing.T) {
+	for _, c := range []struct{ create, read, gone, extend string }{
+		{"SET k v PX 10", "GET k", "$-1\r\n", "PERSIST k"},
+		{"SET k v PX 10", "EXISTS" + strings.Repeat(" k", 2*command.CheckpointSteps), ":0\r\n", "SET k w XX"},
+		{"HSETEX k PX 10 FIELDS 1 f v", "HEXISTS k f", ":0\r\n", "HPERSIST k FIELDS 1 f"},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			data := enginetest.Standalone(t)
+			enginetest.Write(t, data, c.create)
+			arrived := data.Node.Now()
+			time.Sleep(20 * time.Millisecond)
+
+			client := enginetest.NewClient(data)
+			reader := New(data).NewReader(client, client.Finish)
+			wantGone := func(when string) {
+				r := client.Request(c.read)
+				out := enginetest.NewReply()
+				if reader.Read(r, client.Route(r), out) {
+					out = client.Next()
+				}
+				if got := string(out.W.Buf); got != c.gone {
+					t.Errorf("%.20s returned %q %s %s, want %q", c.read, got, when, c.extend, c.gone)
+				}
+			}
+			wantGone("before")
+			args := bytes.Fields([]byte(c.extend))
+			spec, _ := data.Commands.Resolve(args)
+			entry, err := spec.Encode(command.Begin(nil), args, arrived)
+			if err == nil {
+				_, err = data.Submitter.SubmitPart(arrived, &partition.Part{Partition: data.Partition(args[1]), Entry: entry})
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			wantGone("after")
+		})
+	}
 }

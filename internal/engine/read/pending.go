@@ -1,6 +1,7 @@
 package read
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -13,8 +14,8 @@ import (
 
 // This file implements deferred reads. A read is deferred if it cannot run right away, usually
 // because it must wait for a read barrier to confirm that the replica is up to date (barrier.go).
-// It may also have to wait for a cross-partition transaction (locked.go), or be too expensive to
-// run under locks (long.go).
+// It may also have to wait for a cross-partition transaction (locked.go) or for writes that may extend
+// an expired key (expiry.go), or be too expensive to run under locks (long.go).
 //
 // A deferred read saves a copy of its request. The connection calls Resume when the barriers have
 // completed, its earlier replies have been written to the output buffer, and that buffer has space
@@ -42,6 +43,10 @@ type pendingRead struct {
 	lockErr  error
 
 	isLong bool // see long.go
+	// inDoubt is set if the last run met an expiry that it must seal. sealedAt is the time that the read
+	// has sealed, or 0. See expiry.go.
+	inDoubt  bool
+	sealedAt int64
 }
 
 var pendingReads = sync.Pool{New: func() any { return new(pendingRead) }}
@@ -53,6 +58,8 @@ func (reader *Reader) newPendingRead(r *request.Request, at *dataset.Route) *pen
 	rd.began = dataset.TimingStart(r)
 	rd.arrivedAt = r.Now
 	rd.isLong = false
+	rd.inDoubt = false
+	rd.sealedAt = 0
 	return rd
 }
 
@@ -99,6 +106,10 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 		rd.awaitPrepared()
 		return false
 	}
+	if rd.inDoubt {
+		rd.awaitSeal(reader.now)
+		return false
+	}
 	out.Err = dataset.ClientError(out.Err, rd.route.Slot)
 	reader.finished(nil)
 	reader.copiedBytes -= rd.request.Size()
@@ -107,10 +118,11 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 }
 
 // run executes the read and then verifies that its barriers remained valid throughout. If run sets
-// rd.prepared or rd.isLong, it has not written a reply, and the read must be run again. If started
-// is true, a long read has taken ownership of out.
+// rd.prepared, rd.inDoubt or rd.isLong, it has not written a reply, and the read must be run again. If
+// started is true, a long read has taken ownership of out.
 func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool) {
 	reader := rd.reader
+	rd.inDoubt = false
 	info := dataset.Receipt{Start: dataset.TimingStart(r)}
 	if !rd.began.IsZero() && rd.reply != nil {
 		info.Waited = time.Since(rd.began)
@@ -128,10 +140,12 @@ func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool
 	for _, b := range rd.barriers {
 		reader.now = b.readTime(reader.now)
 	}
+	reader.now = cmp.Or(rd.sealedAt, reader.now)
 	if rd.isLong {
 		var long *longRead
 		long, info.Partition = reader.pin(r, rd.route.Partition)
-		if !rd.confirm(out, &info) {
+		rd.inDoubt = reader.inDoubt
+		if rd.inDoubt || !rd.confirm(out, &info) {
 			long.release()
 			return false
 		}
@@ -139,8 +153,9 @@ func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool
 		return true
 	}
 	reader.run(r, rd.route.Partition)
-	rd.isLong = reader.stopped
-	if rd.isLong || !rd.confirm(out, &info) {
+	rd.inDoubt = reader.inDoubt
+	rd.isLong = reader.stopped && !rd.inDoubt
+	if reader.stopped || !rd.confirm(out, &info) {
 		out.W.Buf = out.W.Buf[:start]
 	} else {
 		reader.service.AddReceipt(&r.Options, out, info)
@@ -170,7 +185,7 @@ func (rd *pendingRead) confirm(out *request.Reply, info *dataset.Receipt) bool {
 }
 
 // checkReadable renews the barriers. It returns an error if none of the partitions may be read, if
-// waiting for a prepared transaction failed, or if the client's timeout has expired.
+// a wait for other writes failed, or if the client's timeout has expired.
 func (rd *pendingRead) checkReadable(r *request.Request) error {
 	readable := len(rd.barriers) == 0
 	for _, b := range rd.barriers {

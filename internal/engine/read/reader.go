@@ -66,7 +66,7 @@ func (reader *Reader) Read(r *request.Request, at *dataset.Route, out *request.R
 	p := reader.run(r, at.Partition)
 	if reader.stopped {
 		rd := reader.newPendingRead(r, at)
-		rd.isLong = true
+		rd.isLong = !reader.inDoubt
 		rd.deferReply(r)
 		return true
 	}

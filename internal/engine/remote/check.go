@@ -202,11 +202,14 @@ func (c *check) compare(ctx context.Context, b *barrier) (result checkResult, er
 		return result, err
 	}
 
-	var e store.Entry
-	for i, key := range c.keys {
-		if !c.isCurrent(p, key, result.clock, &e) {
-			result.changed = append(result.changed, i)
+	var inDoubt bool
+	result.changed, inDoubt = c.findChanged(p, result.clock)
+	if inDoubt {
+		// On a follower, this fails, and the check is passed on to the leader.
+		if err := p.SealExpiry(ctx, result.clock); err != nil {
+			return result, err
 		}
+		result.changed, _ = c.findChanged(p, result.clock)
 	}
 	// A split updates the slot table before it removes the moved keys. Therefore, if a key was
 	// missing in the loop above because of a split, the slot table loaded here reflects that split.
@@ -219,10 +222,26 @@ func (c *check) compare(ctx context.Context, b *barrier) (result checkResult, er
 	return result, nil
 }
 
+// findChanged returns the indexes of the keys that have changed since they were read. inDoubt is set if
+// a write in flight may undo an expiry in one of the others.
+func (c *check) findChanged(p *partition.Partition, now int64) (changed []int, inDoubt bool) {
+	var e store.Entry
+	for i, key := range c.keys {
+		current, keyInDoubt := c.isCurrent(p, key, now, &e)
+		if !current {
+			changed = append(changed, i)
+		}
+		inDoubt = inDoubt || (current && keyInDoubt)
+	}
+	return changed, inDoubt
+}
+
 // isCurrent reports whether a key is unchanged since it was read. An absent key is considered changed
 // if any key in its lock stripe (its section of the table) has been removed after c.index, because the
 // key may have been created and deleted again.
-func (c *check) isCurrent(p *partition.Partition, read command.KeyVersion, now int64, e *store.Entry) bool {
+func (c *check) isCurrent(
+	p *partition.Partition, read command.KeyVersion, now int64, e *store.Entry,
+) (current, inDoubt bool) {
 	stripe, h := p.Table.LockKey(read.Key)
 	// An absent key can be checked only against the index of the stripe's latest removal. If that
 	// is unknown, establish an upper bound first.
@@ -235,14 +254,15 @@ func (c *check) isCurrent(p *partition.Partition, read command.KeyVersion, now i
 	e.ExpireAt = 0 // Find fills in e even if the key has expired in log time
 	live := stripe.Find(h, read.Key, e)
 	stored := live || e.ExpireAt != 0
+	inDoubt = live && p.ExpiryInDoubt(e, now)
 	switch {
 	case (live || (stored && c.until != 0)) && !command.Expired(e.ExpireAt, now):
-		return e.Version == read.Version
+		return e.Version == read.Version, inDoubt
 	// The key is now absent or expired. It has changed if it existed when it was read, or if it was
 	// written after the read and has since expired.
 	case read.Version != 0, stored && e.Version > c.index:
-		return false
+		return false, inDoubt
 	}
 	removed, _ := stripe.HighestRemoved()
-	return removed <= c.index
+	return removed <= c.index, inDoubt
 }

@@ -64,7 +64,8 @@
 // ReadIndex round or checks the leader's lease. If the result has Recheck set, the caller must also
 // call [Reader.EndRead] between the lookup and the reply. raftstate.go lists the requirements of
 // each consistency level. While a script or transaction commits, reads may also have to wait so that
-// they do not see a key expire that it extends (expiry_hold.go).
+// they do not see a key expire that it extends (expiry_hold.go). Other writes take no such hold, so a
+// read that finds an expired key may have to wait for them instead (expiry_seal.go).
 //
 // # Goroutines and locks
 //

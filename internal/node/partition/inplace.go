@@ -37,6 +37,8 @@ func (w *Writer) LockStandalone(p *Partition, now int64, wait bool) (index uint6
 		p.mu.Unlock()
 		return 0, false
 	}
+	// The request may report an expiry without logging anything.
+	p.writeFloor = max(p.writeFloor, now)
 	return p.group.Last() + 1, true
 }
 

@@ -60,7 +60,7 @@ func (w raftWriter) propose(part *Part, now int64, owned bool) error {
 	p := part.Partition
 	entry := part.Entry
 	logTime := p.raft.LogTime()
-	logTime.SetTimestamp(entry, w.Standby.Timestamp(logTime, p.holds.limit(HoldsWrites, now)))
+	logTime.SetTimestamp(entry, w.Standby.Timestamp(logTime, p.holds.limit(HoldsWrites, p.writeTime(now))))
 	message, _ := part.Sink.(*messageWaiter)
 	if message != nil {
 		message.writes = nil // do not retain the caller's buffer, which may be large

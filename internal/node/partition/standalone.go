@@ -32,7 +32,7 @@ func (w standaloneWriter) SubmitPart(now int64, part *Part) (pos uint64, err err
 		err = w.beginTimeline(part)
 	}
 	if err == nil {
-		pos, err = w.append(part, now)
+		pos, err = w.append(part, p.writeTime(now))
 	}
 	if err == nil {
 		if command.MayTakeLong(part.Entry) { // let Stalled detect the entry
@@ -53,6 +53,7 @@ func (w standaloneWriter) SubmitAll(now int64, parts []Part) (pos uint64, err er
 			"parts must be sorted by partition number")
 		parts[i].Partition.mu.Lock()
 		w.evaluateGuard(&parts[i])
+		now = parts[i].Partition.writeTime(now)
 	}
 	defer func() {
 		for i := range parts {

@@ -1,0 +1,64 @@
+package read
+
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// This file keeps a read from reporting an expiry that a write in flight may still undo (see
+// partition.Partition.ExpiryInDoubt). Unless it can rule out such a write immediately, the read is
+// stopped and deferred. It seals its time in all of its partitions, and then runs once more as of that
+// same time. With a later time, a read of many keys would keep finding new ones that have just expired.
+
+// sealOrStop handles an expiry in p that is in doubt.
+func (x *executor) sealOrStop(p *partition.Partition) {
+	if x.pending.mustSeal(p) && !p.TrySealExpiry(x.now) {
+		x.inDoubt = true
+		x.stopped = true
+	}
+}
+
+// mustSeal reports whether the read has to seal its time before it reports an expiry in p. rd may be nil.
+func (rd *pendingRead) mustSeal(p *partition.Partition) bool {
+	if rd == nil {
+		return true
+	}
+	// A read that may be stale may also run ahead of the writes that its replica has yet to apply.
+	mayBeStale := func(b *readBarrier) bool {
+		isWeak := b.level == wire.Local || (b.level > wire.Lease && !p.Leads())
+		return b.partition == p && (isWeak || b.err != nil)
+	}
+	return rd.sealedAt == 0 && !slices.ContainsFunc(rd.barriers, mayBeStale)
+}
+
+// discardReply undoes a run that has met an expiry in doubt. Its reply began at offset start.
+func (x *executor) discardReply(start int) {
+	out := x.out
+	out.W.Buf = out.W.Buf[:start]
+	out.Err = nil
+	out.Head.Status = wire.OK
+	out.Head.Version = 0
+	out.Hits = 0
+	out.Misses = 0
+	x.missed = nil
+}
+
+// awaitSeal arranges for a deferred read to resume once it has sealed the time now. On a follower, the
+// read fails instead, with an error that redirects it to the leader.
+func (rd *pendingRead) awaitSeal(now int64) {
+	data := rd.reader.service
+	var partitions []*partition.Partition
+	for key := range rd.request.Keys() {
+		p := data.Partitions[rd.route.Slots.Of(key)]
+		if !slices.Contains(partitions, p) && rd.mustSeal(p) {
+			partitions = append(partitions, p)
+		}
+	}
+	rd.sealedAt = now
+	data.Background.Go(func() {
+		rd.lockErr = data.SealExpiry(partitions, now)
+		rd.reply.Done()
+	})
+}
