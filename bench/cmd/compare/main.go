@@ -88,7 +88,8 @@ func main() {
 	flag.DurationVar(&b.budget, "budget", time.Second, "with --promise, Redis's CPU time for one request")
 	flag.IntVar(&b.rounds, "rounds", 5, "number of rounds per test; each server runs once per round")
 	flag.DurationVar(&b.roundTime, "each", 3*time.Second, "how long each server runs in each round")
-	flag.BoolVar(&b.quick, "quick", false, "use a tenth of the data and time (for trial runs only)")
+	flag.BoolVar(&b.quick, "quick", false, "use a tenth of the data and time (for trial runs only); with "+
+		"--promise, run at full size only the requests that come near a limit")
 	flag.StringVar(&b.server, "server", repository+"/vega-server",
 		"vega-server binary to measure; vega-client and vega-router must be in the same directory")
 	flag.StringVar(&b.against, "against", "", "compare with this vega-server instead of the peers; pass "+

@@ -25,12 +25,16 @@ type condition struct {
 	begin func(context.Context, *scene) error
 }
 
+const besideWriter = "beside a writer"
+
+var undisturbed = condition{name: "undisturbed", begin: func(context.Context, *scene) error { return nil }}
+
 // conditions must not be modified.
 var conditions = []condition{
-	{name: "undisturbed", begin: func(context.Context, *scene) error { return nil }},
+	undisturbed,
 	{name: "while its keys expire", removesKeys: true, begin: staggerDeadlines},
 	{name: "while a full cache evicts", removesKeys: true, begin: fillCache},
-	{name: "beside a writer", begin: writeSameKeys},
+	{name: besideWriter, begin: writeSameKeys},
 }
 
 // patience is how long a check waits for a reply, or for its condition to arise.
@@ -47,7 +51,10 @@ type scene struct {
 }
 
 // cost is how long a request took, and how much CPU time all servers used meanwhile.
-type cost struct{ elapsed, cpu time.Duration }
+type cost struct {
+	elapsed, cpu time.Duration
+	busiest      time.Duration // the part of cpu that the busiest server used
+}
 
 func (c cost) String() string {
 	return fmt.Sprintf("%v CPU, %v elapsed", c.cpu.Round(time.Millisecond), c.elapsed.Round(time.Millisecond))
@@ -74,10 +81,14 @@ func (t *trial) runUnder(ctx context.Context, c condition, s *side, to port) (us
 		return used, fmt.Errorf("establish the condition: %w", err)
 	}
 	start := time.Now()
-	before, beforeErr := s.cpuTime()
+	before, beforeErr := s.cpuTimes()
 	_, rejections, err := t.send(conn)
-	after, afterErr := s.cpuTime()
-	used = cost{elapsed: time.Since(start), cpu: after - before}
+	after, afterErr := s.cpuTimes()
+	used.elapsed = time.Since(start)
+	for i := range after {
+		used.cpu += after[i] - before[i]
+		used.busiest = max(used.busiest, after[i]-before[i])
+	}
 	if c.removesKeys {
 		isExpected := func(r string) bool { return slices.Contains(t.missingKeyErrors, r) }
 		rejections = slices.DeleteFunc(rejections, isExpected)
@@ -166,20 +177,29 @@ func (sc *scene) startWriter(ctx context.Context, next func(n int) []string) err
 }
 
 // staggerDeadlines makes the keys expire one after another. The first expires shortly after the request
-// is sent, and the rest are spread over a period that is long enough to disturb retries too.
+// is sent, and the rest are spread over a period that is long enough to disturb retries too. In the
+// family of expiring fields, the fields of its hash expire instead.
 func staggerDeadlines(ctx context.Context, sc *scene) error {
 	keys, err := sc.keys()
 	if err != nil {
 		return err
 	}
+	count := len(keys)
+	expire := func(i int, at string) []string { return []string{"PEXPIREAT", keys[i], at} }
+	if sc.trial.family.firstCommand() == "HSETEX" {
+		count = sc.trial.data.elements
+		expire = func(i int, at string) []string {
+			return []string{"HPEXPIREAT", keys[0], at, "FIELDS", "1", strconv.Itoa(i)}
+		}
+	}
 	// Setting a deadline takes about as long as creating a key.
-	setupTime := sc.loadTime * time.Duration(len(keys)) / time.Duration(sc.trial.data.elements)
+	setupTime := sc.loadTime * time.Duration(count) / time.Duration(sc.trial.data.elements)
 	start := time.Now().Add(min(setupTime, sc.loadTime) + 20*time.Millisecond)
 	first := start.Add(sc.trial.redisTime / 2)
-	interval := 30 * sc.trial.redisTime / time.Duration(max(len(keys), 1))
-	err = sc.side.write(ctx, len(keys), func(i int) []string {
+	interval := 30 * sc.trial.redisTime / time.Duration(max(count, 1))
+	err = sc.side.write(ctx, count, func(i int) []string {
 		deadline := first.Add(time.Duration(i) * interval)
-		return []string{"PEXPIREAT", keys[i], fmt.Sprint(deadline.UnixMilli())}
+		return expire(i, fmt.Sprint(deadline.UnixMilli()))
 	})
 	timeutil.Sleep(ctx, time.Until(start))
 	return err

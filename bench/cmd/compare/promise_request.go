@@ -51,11 +51,15 @@ func (r largeRequest) String() string {
 	return fmt.Sprintf("`%s` after `%s`, %s", r.line, r.family.fill, r.form)
 }
 
-// largeRequests returns every case of sweep.txt in each form that Redis allows.
+// largeRequests returns every case of sweep.txt in each form that both servers allow.
 func largeRequests() (all []largeRequest) {
 	for _, f := range sweepFamilies() {
 		for _, line := range f.cases {
-			all = append(all, largeRequest{f, line, alone}, largeRequest{f, line, inMulti})
+			all = append(all, largeRequest{f, line, alone})
+			if strings.HasPrefix(line, "FT.") {
+				continue // see "Differences from Redis" in docs/search.md
+			}
+			all = append(all, largeRequest{f, line, inMulti})
 			if !strings.Contains(line, "EVAL ") {
 				all = append(all, largeRequest{f, line, inScript})
 			}
@@ -72,15 +76,17 @@ type trial struct {
 	encoded  []byte
 	commands int // the number of commands in encoded
 
-	// The remaining fields are the results on Redis.
-	redisTime time.Duration
+	// The remaining fields are the results on the reference server, which is normally Redis.
+	reference  string
+	redisTime  time.Duration
+	replyBytes int
 	// missingKeyErrors holds the errors that the case returns if its keys do not exist.
 	missingKeyErrors []string
 }
 
 func (t *trial) String() string {
-	return fmt.Sprintf("scale %d, data %dx%d; Redis %v CPU",
-		t.scale, t.data.elements, len(t.data.value), t.redisTime.Round(time.Millisecond/10))
+	return fmt.Sprintf("scale %d, data %dx%d; %s %v CPU",
+		t.scale, t.data.elements, len(t.data.value), t.reference, t.redisTime.Round(time.Millisecond/10))
 }
 
 // hasOneElement reports whether the sizes of the family differ only in the size of the value.
@@ -191,7 +197,7 @@ func (r largeRequest) grow(ctx context.Context, reference *side, budget time.Dur
 			return nil, err
 		}
 		// Visiting an element takes more than a few nanoseconds.
-		if t.data.elements >= 1<<16 && t.redisTime < 5*time.Duration(t.data.elements) {
+		if t.data.elements >= 1<<14 && t.redisTime < 5*time.Duration(t.data.elements) {
 			return nil, errConstantCost
 		}
 		if share <= 1 && (best == nil || scale > best.scale) {
@@ -238,7 +244,9 @@ func (t *trial) measure(ctx context.Context, reference *side, budget time.Durati
 	if err := cmp.Or(err, beforeErr, afterErr, rejectionError(rejections)); err != nil {
 		return 0, err
 	}
+	t.reference = reference.name
 	t.redisTime = after - before
+	t.replyBytes = replyBytes
 	sizeShare := max(float64(t.data.elements)/maxElements, float64(len(t.encoded)+replyBytes)/maxTrafficBytes)
 	if t.form == alone {
 		sizeShare = max(sizeShare, float64(len(t.data.value))/maxValueBytes)

@@ -9,6 +9,7 @@ import (
 	mathrand "math/rand/v2"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -27,7 +28,7 @@ var sweepCases string
 // much more expensive than in Redis.
 func sweepRow() row {
 	r := row{name: "sweep", onlyRedis: true, ranked: true, roundTime: 100 * time.Millisecond}
-	for _, f := range sweepFamilies() {
+	for _, f := range slices.DeleteFunc(sweepFamilies(), family.needsModule) {
 		for _, size := range f.sizes {
 			for _, line := range f.cases {
 				c := sweepCase{size: size, fill: f.fill, text: line}
@@ -45,6 +46,12 @@ type family struct {
 	fill  string   // the line that creates one element
 	cases []string
 }
+
+// needsModule reports whether Redis can create the family's data only with a module. The names of such
+// commands contain a dot.
+func (f family) needsModule() bool { return strings.Contains(f.firstCommand(), ".") }
+
+func (f family) firstCommand() string { return strings.Fields(f.fill)[0] }
 
 // sweepFamilies parses sweep.txt.
 func sweepFamilies() (all []family) {
@@ -121,9 +128,15 @@ func newDataset(elements, valueBytes int) dataset {
 	return dataset{elements: elements, value: string(value)}
 }
 
-// fill runs a line once for each element.
+// fill runs a line once for each element, after the commands that are to run only once.
 func (d dataset) fill(conn *redis.Conn, line string) error {
 	const pipeline = 500
+	if once, each, found := strings.Cut(line, " | "); found {
+		if _, err := d.send(conn, once, 0, 1); err != nil {
+			return err
+		}
+		line = each
+	}
 	for first := 0; first < d.elements; first += pipeline {
 		if _, err := d.send(conn, line, first, min(pipeline, d.elements-first)); err != nil {
 			return err
@@ -149,7 +162,7 @@ func (d dataset) send(conn *redis.Conn, line string, first, n int) (requests int
 // for consecutive elements.
 func (d dataset) expand(line string, element, width int) (commands [][]string) {
 	for text := range strings.SplitSeq(line, " ; ") {
-		before, rest, _ := strings.Cut(text, " { ")
+		before, rest, _ := strings.Cut(strings.ReplaceAll(text, "$w", strconv.Itoa(width)), " { ")
 		repeated, after, _ := strings.Cut(rest, " }")
 		command := d.appendWords(nil, before, element)
 		for i := 0; i < width && repeated != ""; i++ {
