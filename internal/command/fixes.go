@@ -79,7 +79,8 @@ const (
 	// FixWorkWeights weights steps by their typical cost. List searches, passes over a string, JSON
 	// commands, Bloom filter probes and merged HyperLogLogs count for less, and DELREF and ACKED count
 	// pending entries instead of entries times groups. LINSERT and LREM can be rejected by their own
-	// search, and a string that DEL removes or BITOP replaces no longer counts against Limits.Growth.
+	// search, and a string that DEL removes, or that BITOP or PFMERGE replaces, no longer counts against
+	// Limits.Growth.
 	FixWorkWeights = Fix(clusterversion.V6)
 	// FixJSONLimitErrors adds to the errors for JSON's nesting, paths and regular expressions what the
 	// limit is, and that the command was not executed.

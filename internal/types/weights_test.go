@@ -48,7 +48,11 @@ func TestWork_IsWeightedByTheVersionOfTheEntry(t *testing.T) {
 		{"LREM long 0 absent", 1600, 30},
 		{"LPOS long absent", 103, 33},
 		{"BITCOUNT bits", 15628, 979},
-		{"BITOP AND result bits bits", 46878, 17580},
+		{"BITOP AND result bits bits", 46878, 16604},
+		{"BITOP NOT bits bits", 31252, 979},
+		{"PFMERGE dense dense sparse", 961, 93},
+		{"PFMERGE sparse", 257, 263},
+		{"PFCOUNT dense sparse", 512, 301},
 		{"XTRIM stream MAXLEN 10 ACKED", 91800, 2800},
 		{"XTRIM stream MINID 500 DELREF", 51600, 2399},
 		{"XDELEX stream ACKED IDS 10 1 2 3 4 5 6 7 8 9 10", 1800, 1000},
@@ -88,6 +92,10 @@ func fillForWeights(x *commandtest.Executor, args []string) {
 		}
 	case "json":
 		do("JSON.SET json $ [2%s]", strings.Repeat(",2", 99))
+	case "dense", "sparse":
+		do("PFADD sparse a")
+		do("SET dense HYLL")
+		do("SETRANGE dense 12303 \x01") // the header of a dense value, followed by its registers
 	case "bloom":
 		do("BF.RESERVE bloom 1e-20 100")
 	default:

@@ -217,6 +217,30 @@ func TestAcrossPartitions_SPopAfterRenameRemovesTheMembersThatItReturns(t *testi
 	})
 }
 
+// Together, the intermediate values would exceed buffer-limit. The APPEND depends on one of them.
+func TestAcrossPartitions_AScriptThatKeepsReplacingAKeyLogsFewOfItsValues(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		c := startSharded(t, 2, func(c *vegadb.Config) { c.BufferLimit = 64 << 20 })
+		keys := []string{c.tag(0) + "from", c.tag(1) + "temporary", c.tag(1) + "kept", c.tag(0) + "result"}
+		value := strings.Repeat("v", 100_000)
+		c.proxy.Set(ctx, keys[0], value, 0)
+		const script = `for i = 1, 600 do
+			redis.call('COPY', KEYS[1], KEYS[2], 'REPLACE')
+			if i == 50 then redis.call('APPEND', KEYS[2], '!') redis.call('RENAME', KEYS[2], KEYS[3]) end
+		end
+		return redis.call('RENAME', KEYS[2], KEYS[4])`
+		if err := c.proxy.Eval(ctx, script, keys).Err(); err != nil {
+			t.Fatal(err)
+		}
+		got := c.proxy.MGet(ctx, keys...).Val()
+		if want := []any{value, nil, value + "!", value}; !reflect.DeepEqual(got, want) {
+			t.Errorf("the keys hold %.20q, want %.20q", got, want)
+		}
+	})
+}
+
 func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -29,23 +29,22 @@ const (
 func ranksOf(values ...[]byte) (*ranks, error) {
 	all := new(ranks)
 	for _, v := range values {
-		if err := all.raise(v); err != nil {
+		if err := eachRank(v, func(i int, rank uint8) { all[i] = max(all[i], rank) }); err != nil {
 			return nil, err
 		}
 	}
 	return all, nil
 }
 
-// raise sets each register to the maximum of itself and the corresponding register in the sparse
-// value v.
-func (all *ranks) raise(v []byte) error {
+// eachRank calls visit for each register of the sparse value v that is not zero.
+func eachRank(v []byte, visit func(index int, rank uint8)) error {
 	i := 0
 	for r := runAt(v, header); r.at < len(v); r = runAt(v, r.at+r.size) {
 		if r.n == 0 || i+r.n > registers {
 			return ErrCorrupt
 		}
 		for j := i; r.rank > 0 && j < i+r.n; j++ {
-			all[j] = max(all[j], r.rank)
+			visit(j, r.rank)
 		}
 		i += r.n
 	}
@@ -55,8 +54,9 @@ func (all *ranks) raise(v []byte) error {
 	return nil
 }
 
-// raiseDense is like raise for two dense values. It compares 32 registers at a time, which it treats
-// as one number of three words, because some registers straddle two words.
+// raiseDense sets each register of dst to the maximum of itself and the corresponding register of src.
+// Both values must be dense. It compares 32 registers at a time, which it treats as one number of three
+// words, because some registers straddle two words.
 func raiseDense(dst, src []byte) {
 	// These masks select the top bit of each register.
 	const top0, top1, top2 = 0x08208208_20820820, 0x20820820_82082082, 0x82082082_08208208
@@ -91,26 +91,30 @@ func choose(mask, a, b uint64) uint64 { return b ^ (a^b)&mask }
 // Merge returns the union of the given values, all of which must pass Check. The result is dense if
 // any input is dense.
 func Merge(values ...[]byte) ([]byte, error) {
-	var union []byte
-	if sparseValues := slices.DeleteFunc(slices.Clone(values), IsDense); len(sparseValues) > 0 || len(values) == 0 {
-		all, err := ranksOf(sparseValues...)
+	first := slices.IndexFunc(values, IsDense)
+	if first < 0 {
+		all, err := ranksOf(values...)
 		if err != nil {
 			return nil, err
 		}
-		if len(sparseValues) == len(values) {
-			if v := newSparse(all); v != nil {
-				return v, nil
-			}
+		if v := newSparse(all); v != nil {
+			return v, nil
 		}
-		union = newDense(all)
+		return newDense(all), nil
 	}
-	for _, v := range values {
-		switch {
-		case !IsDense(v):
-		case union == nil:
-			union = slices.Clone(v)
-			copy(union, denseHeader)
-		default:
+	union := slices.Clone(values[first])
+	copy(union, denseHeader)
+	raise := func(index int, rank uint8) {
+		if at, part, raised := raiseRegister(union, index, rank); raised {
+			copy(union[at:], part[:])
+		}
+	}
+	for i, v := range values {
+		if !IsDense(v) {
+			if err := eachRank(v, raise); err != nil {
+				return nil, err
+			}
+		} else if i != first {
 			raiseDense(union, v)
 		}
 	}
