@@ -492,6 +492,6 @@ bench-guide: ## Regenerate the results and charts in docs/performance.md and the
 bench-sweep: ## Compare every command family with Redis at several sizes, and list the
 ## worst ratios first (four minutes).
 ## ARGS=--promise instead checks that VegaDB finishes the requests that Redis
-## finishes in a second (many hours).
+## finishes in a second (many hours; add --quick for a shorter check).
 ## Examples: ARGS="--only ZADD", ARGS=--update-docs, ARGS="--promise --budget 50ms"
 	$(MAKE) bench-peers ROWS=sweep
