@@ -12,8 +12,9 @@ type LeaseError struct {
 	Need int
 }
 
-var errSenderShort = wire.NewError(wire.Busy,
-	"the request was not executed because the server that forwarded it has no memory for the reply; try again")
+// errSenderShort has a status that is not retried, because the same lease would be rejected again.
+var errSenderShort = wire.NewError(wire.TooLarge,
+	"the request was not executed because the server that forwarded it has no memory for the reply")
 
 func (e *LeaseError) Error() string { return errSenderShort.Error() }
 

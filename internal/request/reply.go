@@ -2,6 +2,7 @@ package request
 
 import (
 	"errors"
+	"math"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
@@ -144,6 +145,9 @@ func (r *Reply) MarkUnrecorded() { r.Head.Result.Unrecorded = true }
 func (r *Reply) SetRejection(err error, isCommand, hasKey bool) {
 	r.Head = wire.Response{}
 	r.Head.Result.Reason = ReasonOf(err)
+	if lease, ok := errors.AsType[*LeaseError](err); ok {
+		r.Head.Result.NeededBytes = uint32(min(lease.Need, math.MaxInt32))
+	}
 	// A RESP error is the reply that the command's client expects, so it becomes the body.
 	if respErr, ok := errors.AsType[*resp.Error](err); ok && isCommand {
 		r.Head.Result.Effect = wire.NotExecuted

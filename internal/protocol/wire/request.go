@@ -74,7 +74,7 @@ type Request struct {
 	After          uint64      // FlagAfter: sequence number of the write that must run first, or 0
 	AfterPartition uint16      // FlagAfter: partition of that write's first key
 	Publisher      Publisher   // FlagPublisher
-	ReplyLimit     uint32      // FlagReplyLimit: a read may fail if its reply exceeds this size
+	ReplyLimit     uint32      // FlagReplyLimit: the request may fail if its reply exceeds this size
 	WaitedMs       uint16      // FlagHandover: time already spent waiting for blocked clients
 
 	Body []byte

@@ -9,6 +9,10 @@ package wire
 //
 //	u8 Effect | u8 Reason | u8 Unrecorded | u8 zero | u32 ScriptCallBytes | u32 UsedKeyBytes
 //
+// A call that has exceeded its lease has no reports, and NeededBytes takes the place of their sizes:
+//
+//	u8 Effect | u8 LeaseExceeded | u8 Unrecorded | u8 zero | u32 NeededBytes | u32 zero
+//
 // The zero value describes a call that was executed normally.
 type Result struct {
 	Effect Effect
@@ -20,6 +24,8 @@ type Result struct {
 	// scripts ran (CommandScriptCalls), and then the keys that it used (CommandUsedKeys). Each
 	// report is one RESP value, and these fields hold their sizes.
 	ScriptCallBytes, UsedKeyBytes uint32
+	// NeededBytes is the size of the reply if Reason is LeaseExceeded, and otherwise 0.
+	NeededBytes uint32
 }
 
 const resultSize = 12
@@ -74,6 +80,11 @@ const (
 	// HandoverElsewhere means that the coordinator cannot honor FlagHandover, because it does not lead
 	// all of the keys.
 	HandoverElsewhere
+	// LeaseExceeded means that a request that may write was not executed, because its reply would have
+	// exceeded its FlagReplyLimit. The reply is then a KindResult frame, whatever the operation.
+	LeaseExceeded
+	// NoMemory means that the node has waited in vain for memory of its own.
+	NoMemory
 )
 
 // append appends the encoding of r to dst.
@@ -83,6 +94,9 @@ func (r *Result) append(dst []byte) []byte {
 		unrecorded = 1
 	}
 	dst = append(dst, byte(r.Effect), byte(r.Reason), unrecorded, 0)
+	if r.Reason == LeaseExceeded {
+		return le.AppendUint64(dst, uint64(r.NeededBytes))
+	}
 	dst = le.AppendUint32(dst, r.ScriptCallBytes)
 	return le.AppendUint32(dst, r.UsedKeyBytes)
 }
@@ -92,10 +106,12 @@ func (r *Result) decode(b []byte) (rest []byte, err error) {
 	if len(b) < resultSize {
 		return nil, ErrTruncated
 	}
-	r.Effect = min(Effect(b[0]), MaybeExecuted)
-	r.Reason = Reason(b[1])
-	r.Unrecorded = b[2] != 0
-	r.ScriptCallBytes = le.Uint32(b[4:])
-	r.UsedKeyBytes = le.Uint32(b[8:])
+	*r = Result{Effect: min(Effect(b[0]), MaybeExecuted), Reason: Reason(b[1]), Unrecorded: b[2] != 0}
+	if r.Reason == LeaseExceeded {
+		r.NeededBytes = le.Uint32(b[4:])
+	} else {
+		r.ScriptCallBytes = le.Uint32(b[4:])
+		r.UsedKeyBytes = le.Uint32(b[8:])
+	}
 	return b[resultSize:], nil
 }

@@ -117,8 +117,8 @@ type Options struct {
 	AwaitsHandover bool
 	Waited         time.Duration
 
-	// Timeout is how long the proxy will wait for the result, and ReplyLimit is the size in bytes
-	// above which a read fails. Zero means that there is no limit.
+	// Timeout is how long the proxy will wait for the result, and ReplyLimit is the size of the largest
+	// reply that it can accept, in bytes. Zero means that there is no limit.
 	Timeout    time.Duration
 	ReplyLimit int
 

@@ -35,8 +35,9 @@ type Result struct {
 	// Leader is the address that a NOT_LEADER reply named. It is empty if the node knew of no other
 	// leader.
 	Leader string
-	// DroppedBytes is the size of the reply if the proxy had no memory for it and discarded it.
-	DroppedBytes int
+	// NeededBytes is the size of the reply if the attempt failed because that reply did not fit in
+	// the proxy's memory. Either the node rejected the call, or the call only reads.
+	NeededBytes int
 }
 
 // IsSettled reports whether the call was executed, and every other attempt would have this result.
@@ -55,6 +56,7 @@ func (r *Result) Set(reply *wire.Response) {
 	}
 	if r.IsFailure() {
 		r.setFailure(reply)
+		r.NeededBytes = int(head.NeededBytes)
 		return
 	}
 	body := reply.Body
@@ -80,6 +82,13 @@ func (r *Result) setFailure(reply *wire.Response) {
 	if reply.Flags&wire.ReplyLeader != 0 {
 		r.Leader = string(reply.Leader)
 	}
+}
+
+// Shortage returns the result of an attempt whose reply, of the given size, did not fit.
+func Shortage(bytes int) Result {
+	r := Failure(wire.TooLarge, "there is no memory for the reply")
+	r.NeededBytes = bytes
+	return r
 }
 
 // Failure returns the result of an attempt that was rejected with the given status.

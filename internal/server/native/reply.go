@@ -97,7 +97,7 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 		head.Flags |= wire.ReplyRetryAfter
 		head.Result.Unrecorded = false
 	}
-	isResult := id.forwarded || id.withResult
+	isResult := id.forwarded || id.withResult || head.Result.Reason == wire.LeaseExceeded
 	if head.Flags == 0 && id.epoch == 0 && !isResult {
 		header = wire.BeginReply(scratch[:0], id.id, head.Status, head.Version)
 	} else {

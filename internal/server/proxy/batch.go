@@ -6,7 +6,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -24,16 +26,34 @@ type dividedBatch struct {
 	reads      bool
 	results    []wire.ItemResult // in request order; set only for items that are not sent
 	subBatches []*subBatch
+
+	mu    sync.Mutex // guards the lease while the sub-batches are in flight
+	lease *budget.Lease
 }
 
 // subBatch holds the items of a dividedBatch that belong to one partition.
 type subBatch struct {
+	batch       *dividedBatch
 	partition   int
 	itemIndexes []int // positions of the items in the original request, ascending
 	body        []byte
 	reply       wire.Response
 	err         error // set if there is no reply
-	charged     int   // bytes of the reply that are charged against buffer-limit
+	size        int   // of the reply, once the lease has been asked for it
+}
+
+// ReserveReply implements nodeclient.Reserver. If it refuses a reply, the whole read is repeated.
+func (s *subBatch) ReserveReply(size int) bool {
+	b := s.batch
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	missing := max(size-s.size, 0)
+	s.size += missing
+	if b.reads {
+		return b.lease.Grow(missing)
+	}
+	b.lease.Force(missing)
+	return true
 }
 
 // forwardBatch forwards a native GETBATCH or WRITEBATCH, dividing it among the leaders of its keys'
@@ -71,23 +91,36 @@ func (n nativeRequest) forwardBatch(slots *ring.Table, out *request.Reply) (pend
 
 // run sends the sub-batches concurrently, and merges their replies into the reply of f.
 func (b *dividedBatch) run(ctx context.Context, f *call) error {
-	client := f.conn.client
+	b.lease = f.lease()
+	if !b.reads { // some partitions could execute their writes while another rejects them
+		f.ReplyLimit = 0
+	}
 	var requests sync.WaitGroup
 	for _, s := range b.subBatches {
 		requests.Go(func() {
 			req := f.req
 			req.Body = s.body
-			s.err = f.forwardFrame(ctx, s.partition, &req, &s.reply)
+			s.err = f.forwardFrame(nodeclient.WithReserver(ctx, s), s.partition, &req, &s.reply)
 			s.err = cmp.Or(s.err, failureOf(&s.reply))
-			// The reply may have to wait for a slow partition.
-			client.ChargeOutput(&s.charged, len(s.reply.Body))
+			if !s.ReserveReply(len(s.reply.Body)) { // the reply may have to wait for a slow partition
+				s.reply.Body = nil
+			}
 		})
 	}
 	requests.Wait()
-	err := b.merge(f)
+	isShort := b.lease.Err() != nil
+	var err error
+	if !isShort {
+		err = b.merge(f)
+	}
+	size := 0
 	for _, s := range b.subBatches {
-		client.ChargeOutput(&s.charged, 0)
+		size += s.size
+		s.size = 0
 		s.reply = wire.Response{}
+	}
+	if isShort {
+		return budget.Short{Need: size}
 	}
 	return err
 }
@@ -97,7 +130,7 @@ func (b *dividedBatch) add(index int, op *request.Op, partition int) {
 	i := slices.IndexFunc(b.subBatches, func(s *subBatch) bool { return s.partition == partition })
 	if i < 0 {
 		i = len(b.subBatches)
-		b.subBatches = append(b.subBatches, &subBatch{partition: partition, body: wire.BeginBatch(nil)})
+		b.subBatches = append(b.subBatches, &subBatch{batch: b, partition: partition, body: wire.BeginBatch(nil)})
 	}
 	s := b.subBatches[i]
 	s.itemIndexes = append(s.itemIndexes, index)

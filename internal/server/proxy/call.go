@@ -3,7 +3,9 @@ package proxy
 import (
 	"context"
 	"sync"
+	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/buffers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -27,9 +29,13 @@ type call struct {
 	body []byte // memory for req.Body if that is not the call's own encoding
 	attemptResult
 	local localAttempt
+	// expiresAt is a native client's deadline, if it has one. waitTimer ends AwaitMemory early.
+	expiresAt time.Time
+	waitTimer *time.Timer
 	// whole is set if the call is one part of a divided call, and parts if it is the whole (divide.go).
-	whole *call
-	parts *parts
+	whole     *call
+	parts     *parts
+	partLease budget.Lease // a part has no Reply whose lease it could use
 }
 
 // attemptResult is how an attempt ended, before it is translated into a forward.Result.
@@ -38,8 +44,7 @@ type attemptResult struct {
 	err     error         // set if there is no reply
 	outcome retry.Outcome // why there is no reply, if the attempt went to another node
 	runs    request.Runs  // statistics of a local attempt, for the slow log
-	charged int           // bytes of the reply that are charged against buffer-limit
-	dropped int           // size of the reply if it was discarded for lack of memory
+	needed  int           // size of the reply if it was discarded for lack of memory
 }
 
 const (
@@ -65,7 +70,8 @@ func (c *ConnBackend) newCall() *call {
 // recycle returns a finished call to the pool.
 func (f *call) recycle() {
 	const keepBytes = 8 << 10
-	f.dropReply()
+	f.attemptResult = attemptResult{}
+	f.expiresAt = time.Time{}
 	f.Reset()
 	f.conn = nil
 	f.isNative = false
@@ -86,10 +92,10 @@ func (f *call) perform() {
 		return
 	case pipeline.Discard:
 		c.cluster.stats.countForwarded(f.Result.Status)
+		f.dropReply()
 		f.recycle()
 		return
 	}
-	dropped := f.dropped
 	f.dropReply()
 	switch f.action {
 	case pipeline.AwaitTurn:
@@ -99,13 +105,8 @@ func (f *call) perform() {
 		c.cluster.Start(f)
 		return
 	case pipeline.AwaitMemory:
-		f.dropped = dropped
 		f.awaitMemory()
 		return
-	}
-	// Reserve the memory in advance, or the reply could be fetched and discarded over and over.
-	if dropped > 0 {
-		c.client.ChargeOutput(&f.charged, dropped)
 	}
 	f.Result = forward.Result{}
 	switch {
@@ -128,8 +129,11 @@ func (f *call) report() {
 	case pipeline.Deliver:
 		f.deliver()
 		return
-	case pipeline.Prepare, pipeline.AwaitMemory:
+	case pipeline.Prepare:
 		c.pipeline.Resume(c.now, &f.Call)
+		return
+	case pipeline.AwaitMemory:
+		f.endWait()
 		return
 	case pipeline.Execute:
 		if !f.resumeLocally() {
@@ -138,8 +142,12 @@ func (f *call) report() {
 	}
 	f.setResult()
 	if f.whole != nil {
+		f.partLease.Close()
 		f.whole.joinPart()
 		return
+	}
+	if f.Result.IsFailure() {
+		f.releaseMemory()
 	}
 	c.pipeline.Receive(c.now, &f.Call)
 }
@@ -147,9 +155,16 @@ func (f *call) report() {
 // setResult translates the outcome of an attempt into f.Result.
 func (f *call) setResult() {
 	r := &f.Result
+	if short, isShort := f.err.(budget.Short); isShort {
+		f.needed = short.Need
+	}
+	if f.needed > 0 {
+		*r = forward.Shortage(f.needed)
+		return
+	}
 	if f.err != nil {
 		*r = forward.Failure(StatusOf(f.err))
-		r.DroppedBytes = f.dropped
+		r.Reason = request.ReasonOf(f.err)
 		if f.outcome != retry.Untried {
 			r.Outcome = f.outcome
 		}
@@ -165,39 +180,10 @@ func (f *call) setResult() {
 	}
 }
 
-// ReserveReply implements nodeclient.Reserver. It charges a large reply against buffer-limit until it
-// is passed to the connection. If there is not enough memory, the reply to a read is discarded and the
-// read is retried later. The reply to a write is always kept.
-func (f *call) ReserveReply(size int) bool {
-	client := f.conn.client
-	isLargeRead := size > request.PromptReplyBytes && f.IsRepeatableRead()
-	isCharged := f.charged >= size // already charged by the local engine or by perform
-	if isLargeRead && !isCharged && client.ReplyMustWait(size) {
-		f.dropped = size
-		return false
-	}
-	if size > request.SmallReplyBytes || f.charged > 0 {
-		client.ChargeOutput(&f.charged, size)
-	}
-	return true
-}
-
-// chargeReply accounts for the reply to an attempt that has ended. It turns a reply that was discarded,
-// whether now or while it was arriving, into a failure.
-func (f *call) chargeReply() {
-	if f.dropped == 0 && f.ReserveReply(len(f.reply.Body)) {
-		return
-	}
-	dropped := f.dropped
-	f.dropReply()
-	f.err = request.ErrBuffersShort
-	f.dropped = dropped
-}
-
-// dropReply discards the outcome of the last attempt and releases its memory charge.
+// dropReply discards the outcome of the last attempt and releases its memory.
 func (f *call) dropReply() {
-	if f.charged > 0 {
-		f.conn.client.ChargeOutput(&f.charged, 0)
+	if lease := f.lease(); lease.Used() > 0 {
+		lease.Shrink(lease.Used())
 	}
 	f.attemptResult = attemptResult{}
 }

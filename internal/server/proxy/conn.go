@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -24,6 +25,7 @@ type Proxy struct {
 	Cluster  *Cluster
 	Commands *command.Table
 	Live     *config.Live
+	Buffers  *budget.Budget
 	// Scripts caches the scripts that clients have sent through this process.
 	Scripts *script.Engine
 	// Stored looks up a script that is stored in the cluster. It is nil in a router.
@@ -202,7 +204,7 @@ func (c *ConnBackend) forwardCommands(r *request.Request, atRisk [][]byte) error
 		return err
 	}
 	reply := c.client.Defer()
-	in := pipeline.Arrival{Request: r, Reply: reply, Proto: reply.W.Proto, AtRisk: atRisk}
+	in := pipeline.Arrival{Request: r, Reply: reply, Proto: reply.W.Proto, AtRisk: atRisk, Estimate: c.estimate(r)}
 	if c.blocked != nil {
 		in.BlocksUntil = c.blocked.until
 	}
@@ -397,7 +399,7 @@ func RESPError(err error) *resp.Error { return request.RESPError(clientError(err
 
 // clientError converts err into the error type that a RESP or native client expects.
 func clientError(err error, forRESP bool) error {
-	if _, isReply := errors.AsType[*resp.Error](err); isReply || request.IsBusy(err) {
+	if _, isReply := errors.AsType[*resp.Error](err); isReply || request.IsBusy(err) || err == budget.ErrWaited {
 		return err
 	}
 	status, text := StatusOf(err)

@@ -1,9 +1,6 @@
 package proxy
 
 import (
-	"context"
-	"time"
-
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/proxy/pipeline"
@@ -25,7 +22,7 @@ func (f *call) Run() {
 	if f.isNative {
 		f.err = f.work(c.ctx, f)
 	} else {
-		w := resp.Writer{Proto: f.Proto}
+		w := resp.NewWriter(f.Proto, f.lease())
 		f.req = wire.Request{} // a PUBLISH has been sent to a node before
 		f.err = f.executeCommand(c.ctx, &w)
 		f.reply.Body = w.Buf
@@ -34,30 +31,4 @@ func (f *call) Run() {
 		f.reply = wire.Response{}
 	}
 	f.chargeReply()
-}
-
-// taskFunc adapts a function to the Task interface.
-type taskFunc func()
-
-func (run taskFunc) Run() { run() }
-
-// awaitMemory resumes the call once this process has enough memory for its reply.
-func (f *call) awaitMemory() {
-	c := f.conn
-	deadline := f.Deadline
-	c.cluster.Start(taskFunc(func() {
-		c.awaitMemory(c.ctx, f.dropped, &f.charged, deadline)
-		c.post(f)
-	}))
-}
-
-// awaitMemory blocks until this process has the memory for a reply of the given size, and reserves
-// it in *charged unless charged is nil. It gives up silently at the deadline, and leaves it to the
-// next step to report the timeout.
-func (c *ConnBackend) awaitMemory(ctx context.Context, bytes int, charged *int, deadline time.Time) {
-	if c.client.ReplyMustWait(bytes) || bytes > 0 {
-		ctx, cancel := context.WithDeadline(ctx, deadline)
-		defer cancel()
-		c.client.AwaitBuffers(ctx, bytes, charged)
-	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -19,6 +20,8 @@ func (f *call) deliver() {
 	if !f.Delegated { // a delegated call counts the requests that it makes itself
 		c.cluster.stats.countForwarded(f.Result.Status)
 	}
+	lease := f.lease()
+	charged := lease.Used()
 	if f.isNative {
 		f.setNativeReply()
 	} else {
@@ -26,9 +29,12 @@ func (f *call) deliver() {
 		f.setReplies()
 	}
 	runs := f.runs
-	// The session takes over the charge, and releases it once the reply is in the output.
-	f.Members[0].Reply.Charged += f.charged
-	f.charged = 0
+	if charged > 0 { // each member's Writer takes over its part of the charge
+		for _, member := range f.Members {
+			member.Reply.W.Charge()
+		}
+		lease.Shrink(charged)
+	}
 	for _, member := range f.Members {
 		c.pipeline.RecordReply(len(member.Reply.W.Buf))
 		member.Reply.Runs = runs
@@ -131,6 +137,8 @@ func (f *call) replyInRESP() []byte {
 		err = errEmptyReply
 	case r.Status == wire.OK:
 		return r.Reply
+	case r.Reason == wire.NoMemory:
+		err = budget.ErrWaited
 	case f.Delegated && f.err != nil:
 		err = f.err
 	// This can happen when a split separates the keys that a client is blocked on.

@@ -35,6 +35,7 @@ func (f *call) divide() {
 		}
 		part := c.newCall()
 		part.whole = f
+		part.partLease = f.lease().Account().Lease()
 		part.Proto = f.Proto
 		part.Options = f.Options
 		part.Retry = f.Retry

@@ -28,6 +28,9 @@
 // that cover the whole keyspace (keyspace.go), the requests of native clients (frames.go), and the
 // long polls of blocking commands (blocking.go).
 //
+// A call's reply is charged to the lease of its first request from the moment that it begins to
+// arrive (memory.go).
+//
 // # Timeouts
 //
 // request-timeout starts when a call reaches the head of its queue. The timeout of an attempt that is
@@ -48,7 +51,7 @@
 //
 //   - At most MaxRequests client requests are in progress. A request counts once, regardless of how
 //     many partitions it uses. A connection's pending requests stop counting when one of them
-//     starts waiting for its turn. A native client's long polls do not count.
+//     starts waiting for its turn or for memory. A native client's long polls do not count.
 //   - Clients never receive a status that redirects them to another node (NOT_LEADER, WRONG_EPOCH
 //     or NEEDS_COORDINATOR).
 //   - The user's permissions are checked in this process, because the nodes trust it. Scripts and

@@ -30,8 +30,6 @@ func (e environment) ReplyBudget() int64 {
 	return min(settings.OutputLimit/4, settings.BufferBase()/4/max(e.c.proxy.Connections(), 1))
 }
 
-func (e environment) ReplyMustWait(bytes int) bool { return e.c.client.ReplyMustWait(bytes) }
-
 func (e environment) MayRetry(call *pipeline.Call) bool {
 	c := e.c
 	return c.ctx.Err() == nil && (!call.Blocks || (c.blocked != nil && c.blocked.isAuthorized()))

@@ -1,11 +1,13 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -69,17 +71,9 @@ func (f *call) executeCommand(ctx context.Context, w *resp.Writer) error {
 		Commands: c.proxy.Commands, OutputLimit: c.proxy.Live.Current().OutputLimit,
 		PageMayGrow: func(bytes int) bool { return request.ListingFits(c.client, bytes) },
 	}
-	lister.Source = &clusterKeys{
-		ctx: ctx, cluster: c.cluster, client: c.client, charged: &f.charged, lister: lister, level: caller.Level,
-	}
-	if err := lister.Execute(w, cmd); err != nil {
-		return err
-	}
-	// A scan checks the free memory itself, as its page grows, and a random key fits in its last page.
-	if cmd.Spec.Tag == command.TagKeys && !request.ListingFits(c.client, len(w.Buf)) {
-		return request.ErrBuffersFull
-	}
-	return nil
+	lister.Source = &clusterKeys{ctx: ctx, cluster: c.cluster, lease: w.Lease(), lister: lister, level: caller.Level}
+	w.Begin(w.Lease())
+	return cmp.Or(lister.Execute(w, cmd), w.End())
 }
 
 // publish executes a PUBLISH or SPUBLISH without the log.
@@ -97,15 +91,13 @@ func (c *ConnBackend) publish(ctx context.Context, w *resp.Writer, cmd request.C
 // contains the logic of KEYS, SCAN and RANDOMKEY, and calls Walk to fetch each page of keys. A
 // cursor encodes both a partition and a position within it.
 type clusterKeys struct {
-	ctx     context.Context
-	cluster *Cluster
-	client  request.Client
-	lister  *request.Lister
-	level   wire.Consistency
-	err     error
-	// charged is the call's charge for its reply. Until the reply exists, it covers the latest page.
-	charged *int
-	dropped int // size of the latest page if it was discarded for lack of memory
+	ctx       context.Context
+	cluster   *Cluster
+	lease     *budget.Lease
+	lister    *request.Lister
+	level     wire.Consistency
+	err       error
+	pageBytes int // what the lease has paid for the current page
 }
 
 // Walk fetches one page of keys. It always queries the leader, regardless of the connection's
@@ -122,8 +114,8 @@ func (k *clusterKeys) Walk(_ *store.Filter, cursor uint64, limit int, visit func
 		entry.Kind = t.Kind
 	}
 	req.Body = wire.AppendScan(nil, cursor, uint32(limit), k.prefix())
-	var body []byte
-	body, k.err = k.fetch(ctx, request.CursorPartition(cursor), &req)
+	body, err := k.cluster.read(nodeclient.WithReserver(ctx, k), request.CursorPartition(cursor), &req)
+	k.err = cmp.Or(err, k.lease.Err())
 	k.lister.Expect(len(body))
 	var page wire.ScanPage
 	if k.err == nil {
@@ -137,34 +129,19 @@ func (k *clusterKeys) Walk(_ *store.Filter, cursor uint64, limit int, visit func
 			visit(&entry)
 		}
 	}
+	k.lease.Shrink(k.pageBytes)
+	k.pageBytes = 0
 	return page.NextCursor
 }
 
-// fetch requests a page. Like the reply to any other read, a large page that arrives while the buffers
-// are full is discarded, and requested again once there is memory for it.
-func (k *clusterKeys) fetch(ctx context.Context, partition int, req *wire.Request) ([]byte, error) {
-	ctx = nodeclient.WithReserver(ctx, k)
-	for {
-		k.dropped = 0
-		body, err := k.cluster.read(ctx, partition, req)
-		if err != nil || k.dropped == 0 {
-			return body, err
-		}
-		k.client.ChargeOutput(k.charged, 0) // listings must not wait for each other's pages
-		if !k.client.AwaitBuffers(ctx, k.dropped, k.charged) {
-			return nil, request.ErrBuffersFull
-		}
-	}
-}
-
-// ReserveReply implements nodeclient.Reserver.
+// ReserveReply implements nodeclient.Reserver. A page that does not fit is discarded, and the whole
+// command is repeated once there is memory.
 func (k *clusterKeys) ReserveReply(size int) bool {
-	if size > *k.charged && k.client.ReplyMustWait(size) {
-		k.dropped = size
+	missing := max(size-k.pageBytes, 0)
+	if !k.lease.Grow(missing) {
 		return false
 	}
-	k.dropped = 0
-	k.client.ChargeOutput(k.charged, size)
+	k.pageBytes += missing
 	return true
 }
 

@@ -3,6 +3,7 @@ package proxy
 import (
 	"context"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -36,6 +37,9 @@ type localAttempt struct {
 // Defer implements request.Client.
 func (e *localEngine) Defer() *request.Reply { return &e.current.local.out }
 
+// Lease implements request.Client.
+func (e *localEngine) Lease() *budget.Lease { return e.current.lease() }
+
 // State implements request.Client. The returned state is never marked as closed. As on a remote
 // node, a script is therefore aborted only by its deadline, and not when the client disconnects.
 func (e *localEngine) State() *request.ClientState { return &e.state }
@@ -60,14 +64,16 @@ func (f *call) executeLocally() {
 		c.local.backend = c.engine.Connect(c.local)
 	}
 	a := &f.local
-	a.body = resp.Writer{Buf: f.replyBuffer(), Proto: f.Proto}
-	a.out = request.Reply{W: &a.body, Owner: f}
+	a.body = resp.NewWriter(f.Proto, f.lease())
+	a.body.Buf = f.replyBuffer()
+	a.out = request.Reply{W: &a.body, Lease: f.lease(), Owner: f}
 
 	e := c.local
 	r := &e.request
 	f.SetHeader(&f.req)
 	f.Fill(r, &f.req)
 	r.Now = c.nowMs
+	r.ReplyLease = 0 // the engine charges the call's lease itself
 	r.QueuedHere = c.blocked != nil && c.blocked.local != nil
 	if f.SuitsFollower() && !c.nodeBackend.Leads(f.Partition) {
 		r.Level = wire.Linearizable
@@ -100,7 +106,9 @@ func (f *call) resumeLocally() (complete bool) {
 	case !out.Step.Resume(out, f.conn.nowMs):
 		return false
 	}
-	if out.Err != nil {
+	if short, isShort := out.Err.(budget.Short); isShort {
+		f.needed = short.Need
+	} else if out.Err != nil {
 		out.W.Buf = out.W.Buf[:0]
 		out.SetRejection(out.Err, true, f.Key.Sequence != 0)
 	}
@@ -108,7 +116,7 @@ func (f *call) resumeLocally() (complete bool) {
 		f.Members[0].Reply.Hits += out.Hits
 		f.Members[0].Reply.Misses += out.Misses
 	}
-	f.charged += out.Charged
+	f.conn.client.ChargeOutput(&out.Charged, 0)
 	f.runs = out.Runs
 	f.reply = out.Head
 	f.reply.Body = out.W.Buf

@@ -22,7 +22,8 @@ func (f *call) send() {
 	if f.Retry.Number > 0 {
 		attempt.Timeout = f.Timeout
 	}
-	if f.Blocks && c.blocked != nil {
+	// The time that StopRetrying allows may have passed while the call waited for memory.
+	if f.Blocks && c.blocked != nil && f.Need == 0 {
 		attempt.Abandon = c.blocked.ctx.Done() // see waiter.StopRetrying
 	}
 	c.cluster.connected().Send(attempt, &f.req, &f.reply, f)

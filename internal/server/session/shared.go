@@ -58,6 +58,7 @@ func NewShared(o Options, redisVersion string) *Shared {
 	})
 	s.proxies = proxy.Proxy{
 		Cluster: o.Cluster, Commands: s.Commands, Live: s.Live, Scripts: s.Scripts, Limits: s.Limits,
+		Buffers:        s.Buffers,
 		Connections:    s.Stats.openConnections,
 		NowMs:          s.NowMs,
 		Publish:        s.Messaging.PublishAndWait,

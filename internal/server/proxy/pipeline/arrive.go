@@ -90,6 +90,7 @@ func (p *Pipeline) enqueue(in *Arrival) bool {
 	if in.serial && (in.streams || canBundle) {
 		c.stream.isEligible = in.streams
 	}
+	c.memory.need = in.Estimate
 	c.skipped = followsFailure && !c.ReadOnly
 	c.attempts.avoidsFollower = p.prefersLeader(in.Request)
 	c.contents.plain = true
@@ -127,7 +128,10 @@ func (p *Pipeline) record(q *queue, c *Call, in *Arrival) {
 	q.lastWrite = c
 	p.serial.wrote = p.serial.wrote || !c.skipped
 	if c.scope >= 0 {
-		p.order.recordWrite(kind, c.scope)
+		p.order.written[kind].add(c.scope)
+		if !in.isShortWrite() {
+			p.order.leased.add(c.scope)
+		}
 	}
 }
 
@@ -250,11 +254,12 @@ func (p *Pipeline) delegateKeyspace(in *Arrival) {
 
 // NativeRequest describes a request from a native client, which the driver forwards itself.
 type NativeRequest struct {
-	Reply  *request.Reply
-	AtRisk [][]byte // see Arrival
-	Bytes  int      // size of the request
-	// MayBeLarge is set if the reply can contain stored values, and IsRead if the request can be
-	// repeated when its reply turns out to be too large.
+	Reply    *request.Reply
+	AtRisk   [][]byte // see Arrival
+	Bytes    int      // size of the request
+	Estimate int      // see Arrival
+	// MayBeLarge is set if the reply can contain stored values, and IsRead if the request has no
+	// effect.
 	MayBeLarge, IsRead bool
 	// IsLongPoll is set if the node may hold the request until something happens. Such a request is
 	// not counted as pending, because it would keep other requests waiting indefinitely.
@@ -270,6 +275,11 @@ func (p *Pipeline) Delegate(now time.Time, in NativeRequest) *Call {
 	c.ReadOnly = in.IsRead
 	c.scope = native
 	c.contents.bytes = in.Bytes
+	c.contents.onlyShortWrites = !in.IsRead && !in.MayBeLarge
+	if !in.IsRead {
+		c.contents.writes = 1 << command.NoPush
+	}
+	c.memory.need = in.Estimate
 	if in.MayBeLarge {
 		c.allowance = p.newAllowance()
 	}

@@ -112,8 +112,15 @@ func (p *Pipeline) planStream(c *Call) {
 	}
 }
 
-// attemptAlone makes an attempt that names no predecessor.
+// attemptAlone makes an attempt that names no predecessor, once the call has the memory that it needs.
 func (p *Pipeline) attemptAlone(c *Call) {
+	if !p.awaitMemory(c) {
+		p.attemptNow(c)
+	}
+}
+
+// attemptNow is like attemptAlone, but does not wait.
+func (p *Pipeline) attemptNow(c *Call) {
 	c.After = forward.Predecessor{}
 	c.Key = forward.Key{}
 	c.stream.depth = 0
@@ -131,7 +138,7 @@ func (p *Pipeline) attempt(c *Call) {
 	c.Probe = c.Blocks && !a.isInDoubt
 	c.MayBeRetry = c.Partition == AnyPartition && a.isInDoubt
 	c.Timeout = p.attemptTimeout(c)
-	c.setReplyLimit()
+	p.setReplyLimit(c)
 	c.setHandover(p.now)
 	switch {
 	case c.Delegated:
@@ -197,6 +204,7 @@ func (c *Call) SuitsFollower() bool {
 func (p *Pipeline) Receive(now time.Time, c *Call) {
 	p.now = now
 	c.phase = replied
+	c.memory.isReserved = false
 	p.shared.sessions.release(&c.stream.prevKey)
 	if c.Result.IsSettled() {
 		c.attempts.isInDoubt = false
@@ -239,6 +247,8 @@ func (p *Pipeline) conclude(c *Call) {
 		p.accept(c)
 	case remedy == backOff:
 		p.backOff(c)
+	case remedy == reserveMemory:
+		p.recordShortage(c)
 	case remedy == awaitHandover:
 		p.pauseForHandover(c)
 	case remedy == probeLeaders:

@@ -19,9 +19,8 @@ import (
 //     buffer and the client can accept more. It is then resent without a limit. A rejected bundle
 //     is first split into its members.
 //   - If recent replies have been larger than a call's share, the call waits for its turn before it
-//     is even sent, unless it is a short write. This throttles writes and scripts, which cannot be
-//     rejected after they have executed. For writes that are already in flight, the partition limits
-//     the size of the replies (docs/design/replication.md).
+//     is even sent, unless it is a short write. Writes that are already in flight are limited by
+//     their leases (memory.go).
 //
 // For example, suppose that a client pipelines 400 GETs of 1 MiB values after a long run of small
 // replies. The reads go out with small limits and are rejected. They are then fetched one at a
@@ -130,19 +129,22 @@ func (p *Pipeline) widenForReads(c *Call) {
 	}
 }
 
-// IsRepeatableRead reports whether the call is a single read that can be repeated if there is no
-// memory for its reply (see forward.Result.DroppedBytes).
-func (c *Call) IsRepeatableRead() bool {
-	return c.allowance.share > 0 && c.ReadOnly && c.Form != forward.Bundle
+// ReplyShare returns the size above which the reply to a call that only reads has to wait, or 0 if
+// it may have any size. The limit is lifted when it is a single request's turn, but never for a bundle.
+func (c *Call) ReplyShare() int {
+	if c.allowance.hasTurn && c.Form != forward.Bundle {
+		return 0
+	}
+	return c.allowance.share * len(c.Members)
 }
 
-// setReplyLimit sets the reply limit for the next attempt. The limit is lifted when it is a single
-// read's turn, but never for a bundle of reads.
-func (c *Call) setReplyLimit() {
+// setReplyLimit sets the reply limit for the next attempt.
+func (p *Pipeline) setReplyLimit(c *Call) {
 	const maxLimit = 1 << 30
-	c.ReplyLimit = 0
-	if c.ReadOnly && (!c.allowance.hasTurn || c.Form == forward.Bundle) {
-		c.ReplyLimit = int(min(int64(c.allowance.share)*int64(len(c.Members)), maxLimit))
+	if c.ReadOnly {
+		c.ReplyLimit = min(c.ReplyShare(), maxLimit)
+	} else {
+		c.ReplyLimit = min(p.leaseOf(c), maxLimit)
 	}
 }
 
@@ -151,7 +153,7 @@ func (c *Call) setReplyLimit() {
 func (c *Call) needsTurnForReply() bool {
 	r := &c.Result
 	if c.scope != unordered {
-		return c.ReplyLimit > 0 && (r.Status == wire.TooLarge || r.Reason == wire.ReplyLimit)
+		return c.ReadOnly && c.ReplyLimit > 0 && (r.Status == wire.TooLarge || r.Reason == wire.ReplyLimit)
 	}
 	// Nodes do not limit the replies to reads such as KEYS, so the size is checked here. A failure is
 	// repeated too, because it may have been caused by competing with the connection's other reads
@@ -172,13 +174,13 @@ func (p *Pipeline) needsTurn(c *Call) bool {
 // takeTurn sends a call whose turn has come, with a fresh request-timeout.
 func (p *Pipeline) takeTurn(c *Call) {
 	c.allowance.hasTurn = true
-	timeout := p.env.Timeout()
-	if !c.ReadOnly {
-		// The large replies that preceded this write may have filled the partition's budget for stored
-		// replies. The calls that would acknowledge them are waiting too, so the space may not be freed
-		// until those replies expire a few seconds later. Allow extra time for that.
-		timeout *= 2
-	}
-	c.setDeadline(p.now.Add(timeout))
+	p.renewDeadline(c)
 	p.begin(c)
+}
+
+// renewDeadline gives a call a fresh request-timeout, because the size of its reply has delayed it.
+func (p *Pipeline) renewDeadline(c *Call) {
+	if deadline := p.now.Add(p.env.Timeout()); deadline.After(c.Deadline) {
+		c.setDeadline(deadline)
+	}
 }

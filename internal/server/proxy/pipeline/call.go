@@ -32,6 +32,9 @@ type Call struct {
 
 	// Deadline is the time after which the call is no longer retried.
 	Deadline time.Time
+	// Need and WaitUntil are the arguments of the action AwaitMemory.
+	Need      int
+	WaitUntil time.Time
 	// Retry describes the current attempt if it follows a failure and a pause.
 	Retry Retry
 	// Result is the result of the latest attempt, or the final result for Deliver.
@@ -53,6 +56,7 @@ type Call struct {
 	coordinator coordinatorState
 	handover    handover
 	allowance   allowance // backpressure.go
+	memory      memoryState
 }
 
 // Member is one of the client's requests in a Call.

@@ -32,6 +32,30 @@
 // no gap: the requests behind a failed one in its queue are not sent (failures.go). The requests of
 // a native client are unordered, so only the rules for backpressure apply to them.
 //
+// # Memory for replies
+//
+// A proxy learns the size of a reply only when it arrives, and must neither exceed its memory nor
+// drop the reply to a write. These rules achieve both (memory.go):
+//
+//   - A call that only reads may be repeated, so the driver discards a reply that does not fit.
+//   - Any other call carries a lease, the size of the largest reply that the proxy can hold. The
+//     node rejects the call before it has any effect if the reply would be larger. The node knows
+//     the size for a job. For a direct write it has an estimate, and the driver keeps a reply that
+//     exceeds it. Until such an overdraft is repaid, every call with a lease waits.
+//   - A first attempt reserves nothing. Its lease is a small share of the free memory, and at least
+//     16 KiB, so a small reply needs neither a lock nor another round trip.
+//   - After either kind of rejection, the call waits for its turn, and then reserves the reported
+//     size in the server's queue for memory. It holds nothing while it waits.
+//   - The call stays at the head of its queue, and the rest of its stream fails for lack of a
+//     predecessor. The connection admits no further request. Calls that have already gone to other
+//     partitions are independent of it, as always, but during a shortage none is sent while a write
+//     could be rejected.
+//   - A rejection describes one attempt. A write that is in doubt keeps its idempotency key, and the
+//     node returns a stored reply whatever the lease. Such a write repeats its attempt every second
+//     while it waits, and a wait that fails leaves its outcome unknown.
+//
+// Nodes enforce leases from cluster version 6. Before that, the replies to all writes are kept.
+//
 // # Terms
 //
 //   - A call is a request, or a bundle of them, on its way to a node (call.go).
@@ -108,9 +132,9 @@
 //     no matter how slow a client is.
 //   - A request needs a max-requests slot only to be admitted, and never has to acquire one again.
 //     When a call starts waiting for its turn, its connection releases the slots that it holds.
-//   - The remaining waits have time limits. Waiting for buffer memory ends at the call's deadline,
-//     and waiting for a blocked client ends after request.MaxHandover. If a partition has no space
-//     left to store the reply to a write, it discards old stored replies after a few seconds
+//   - The remaining waits have time limits. Waiting for memory ends after budget.MaxWait, and
+//     waiting for a blocked client after request.MaxHandover. If a partition has no space left to
+//     store the reply to a write, it discards old stored replies after a few seconds
 //     (docs/design/replication.md).
 //
 // For example, suppose that a client sends this pipeline to a router, and that the list is very
@@ -141,6 +165,7 @@
 //     only once that predecessor has finished with a known outcome.
 //   - A call has at most one action outstanding, and every call ends with Deliver or Discard.
 //   - Clients never receive a status that redirects them to another node.
+//   - Only the head of a queue waits for memory. The reply to a write is never discarded.
 //   - No decision depends on the text of a reply.
 //
 // See docs/design/memory.md and routing.md for the design and the rejected alternatives.

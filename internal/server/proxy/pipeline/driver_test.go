@@ -47,14 +47,19 @@ type settings struct {
 	isBarrierPending bool // local reads have to wait for a read barrier
 	bulkWait         time.Duration
 	budget           int64
-	lacksMemory      bool
+	spareBytes       int
+	isOverdrawn      bool
+	hasOldNodes      bool
 	isForbidden      bool
 	knownScripts     []string // digests whose sources the proxy has
 	level            wire.Consistency
 	maxPipelineBytes int64
 }
 
-const testTimeout = 5 * time.Second
+const (
+	testTimeout    = 5 * time.Second
+	testSpareBytes = 100_000
+)
 
 // testRequest is a request from the client.
 type testRequest struct {
@@ -68,7 +73,7 @@ type testRequest struct {
 
 func newDriver(t testing.TB, seed uint64) *driver {
 	d := &driver{t: t, now: time.UnixMilli(1e12), requests: map[*request.Reply]*testRequest{}, pushed: map[string]bool{}}
-	d.settings = settings{slots: ring.Even(4), budget: 1 << 20, maxPipelineBytes: 1 << 20}
+	d.settings = settings{slots: ring.Even(4), budget: 1 << 20, spareBytes: testSpareBytes, maxPipelineBytes: 1 << 20}
 	shared := &Shared{Random: rand.New(rand.NewPCG(seed, 0)).Uint64}
 	d.pipeline = New(d, shared, &d.client, 32)
 	return d
@@ -194,7 +199,9 @@ func (d *driver) hasTurn(c *Call) bool { return &d.admitted[0].reply == c.Member
 func (d *driver) NewCall() *Call              { return new(Call) }
 func (d *driver) Unanswered() int             { return len(d.admitted) }
 func (d *driver) ReplyBudget() int64          { return d.budget }
-func (d *driver) ReplyMustWait(int) bool      { return d.lacksMemory }
+func (d *driver) SpareBytes() int             { return d.spareBytes }
+func (d *driver) IsOverdrawn() bool           { return d.isOverdrawn }
+func (d *driver) NodesEnforceLeases() bool    { return !d.hasOldNodes }
 func (d *driver) MayRetry(*Call) bool         { return !d.isForbidden }
 func (d *driver) Slots() *ring.Table          { return d.slots }
 func (d *driver) IsMember() bool              { return len(d.leads)+len(d.follows) > 0 }

@@ -61,6 +61,9 @@ type order struct {
 	mayWrite  bool
 	unordered int // number of requests in the unordered scope
 	written   [command.PushKinds]writtenPartitions
+	leased    writtenPartitions // writes that may be rejected for the size of their replies
+	// hasRejection is set if the reply to one of the requests has not fit.
+	hasRejection bool
 }
 
 // writtenPartitions records where writes of one kind have gone.
@@ -70,14 +73,16 @@ type writtenPartitions struct {
 	only scope
 }
 
-// recordWrite records that a write of the given kind was added to the queue of partition s.
-func (o *order) recordWrite(kind command.PushKind, s scope) {
-	w := &o.written[kind]
-	if w.any && w.only != s {
+// add records that a write was added to the queue of partition s.
+func (w *writtenPartitions) add(s scope) {
+	if w.hasOther(s) {
 		s = allPartitions
 	}
 	*w = writtenPartitions{any: true, only: s}
 }
+
+// hasOther reports whether a write has gone to a partition other than s.
+func (w writtenPartitions) hasOther(s scope) bool { return w.any && w.only != s }
 
 // pushMustWait reports whether a command for partition s is a push that must wait for writes to
 // other partitions. A push can hand work to another client, and that client expects to see the
@@ -88,7 +93,7 @@ func (o *order) pushMustWait(push command.PushKind, s scope) bool {
 		return false
 	}
 	for kind, w := range o.written {
-		if command.PushKind(kind) != push && w.any && w.only != s {
+		if command.PushKind(kind) != push && w.hasOther(s) {
 			return true
 		}
 	}
@@ -109,14 +114,17 @@ func (p *Pipeline) mayEnter(in *Arrival, slots *ring.Table) bool {
 	switch {
 	case p.load.pending == 0:
 		clear(o.written[:])
+		o.leased = writtenPartitions{}
+		o.hasRejection = false
 		o.newest = s
 		o.mayWrite = false
 		o.unordered = 0
-	case split, !mayOverlap(o.newest, s), writes && o.unordered > 0:
+	case split, o.hasRejection, !mayOverlap(o.newest, s), writes && o.unordered > 0:
 		return false
 	case s == unordered && (o.mayWrite || o.unordered == maxUnordered):
 		return false
-	case s >= 0 && o.pushMustWait(in.FirstSpec().Pushes, s):
+	// During a shortage, a rejected write would wait for long, and must not be overtaken meanwhile.
+	case s >= 0 && (o.pushMustWait(in.FirstSpec().Pushes, s) || (o.leased.hasOther(s) && p.env.SpareBytes() == 0)):
 		p.serial.share(serialCommands)
 		return false
 	}

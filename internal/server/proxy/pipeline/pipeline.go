@@ -18,8 +18,13 @@ type Environment interface {
 	Unanswered() int
 	// ReplyBudget returns the number of bytes that the connection's pending replies may occupy.
 	ReplyBudget() int64
-	// ReplyMustWait reports whether the server lacks the memory for a reply of the given size.
-	ReplyMustWait(bytes int) bool
+	// SpareBytes returns the size of a reply that every request in progress could receive without
+	// having reserved memory. It is 0 while the server is short of memory.
+	SpareBytes() int
+	// IsOverdrawn reports whether replies that had to be kept have taken the server beyond its limit.
+	IsOverdrawn() bool
+	// NodesEnforceLeases reports whether the cluster version lets a call that writes carry a lease.
+	NodesEnforceLeases() bool
 	// MayRetry reports whether the call may make another attempt. It may not once the server is shutting
 	// down, or if it is a blocking command for which the user has lost the permission.
 	MayRetry(c *Call) bool
@@ -117,8 +122,9 @@ const (
 	Run
 	// Prepare does the slow work that precedes an attempt. It compiles the call's scripts, and waits
 	// for the clients that are blocked on Call.ProbeKeys. AwaitTurn waits for the call's turn.
-	// AwaitMemory waits until ReplyMustWait(Call.Result.DroppedBytes) is false, or until
-	// Call.Deadline. In all three cases, the driver then calls Resume.
+	// AwaitMemory reserves Call.Need bytes for the next attempt, waiting at most until Call.WaitUntil,
+	// and sets Call.Result to the zero value or to the failure. In all three cases, the driver then
+	// calls Resume.
 	Prepare
 	AwaitTurn
 	AwaitMemory
@@ -169,7 +175,7 @@ func (p *Pipeline) Resume(now time.Time, c *Call) {
 	case awaitingTurn:
 		p.takeTurn(c)
 	case awaitingMemory:
-		p.retry(c)
+		p.endWait(c)
 	default:
 		p.begin(c)
 	}

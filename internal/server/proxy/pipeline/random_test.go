@@ -86,6 +86,7 @@ var templates = []string{
 	"SET K N", "GET K", "HGETALL K", "RPUSH K N", "SADD K N", "DEL K", "LPOP K N", "MSET K N L N", "MGET K L",
 	"EVAL plain 1 K", "EVALSHA plain 1 K", "EVAL crossing 1 K", "EVAL_RO plain 1 K", "MULTI SET K N, SET L N",
 	"MULTI GET K, GET L", "PUBLISH channel N", "LRANGE K 0 -1", "DBSIZE",
+	"EVAL plain 1 K large", "EVAL_RO plain 1 K large", "MULTI GET K, ZRANGE K 0 -1", "SET K large GET",
 }
 
 func newSimulation(t testing.TB, seed uint64) *simulation {
@@ -96,6 +97,8 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 	s.knownScripts = pick(s.random, nil, []string{"plain"})
 	s.leads = pick(s.random, nil, []int{0}, []int{1, 2})
 	s.maxPipelineBytes = pick[int64](s.random, 500, 1<<20)
+	s.spareBytes = pick(s.random, 0, 1<<20)
+	s.hasOldNodes = s.random.IntN(4) == 0
 	s.onAction = s.perform
 	s.onLocalRead = func(r *testRequest) {
 		s.outcomes[r.number] = new(forward.Result)
@@ -182,7 +185,16 @@ func (s *simulation) perform(action Action) {
 		s.network = append(s.network, s.decode(c))
 	case AwaitTurn:
 		s.turns = append(s.turns, c)
-	case Prepare, AwaitMemory:
+	case AwaitMemory:
+		s.events = append(s.events, func() {
+			c.Result = forward.Result{}
+			if s.isFaulty() {
+				s.now = slices.MaxFunc([]time.Time{c.WaitUntil, s.now}, time.Time.Compare)
+				c.Result = forward.Failure(wire.Busy, "waited too long")
+			}
+			s.pipeline.Resume(s.now, c)
+		})
+	case Prepare:
 		s.events = append(s.events, func() {
 			for _, key := range c.ProbeKeys {
 				delete(s.fetching, string(key))
@@ -228,6 +240,10 @@ func (s *simulation) transmit(a *attempt) {
 		reply := s.execute(a)
 		result = reply.result
 		observed = reply.observed
+	}
+	if size := len(result.Reply); c.MayDiscard(size) && size > max(c.Need, s.spareBytes) {
+		result = forward.Shortage(size)
+		observed = nil
 	}
 	s.events = append(s.events, func() {
 		if result.Outcome == retry.TimedOutSent {
@@ -296,9 +312,12 @@ func (s *simulation) execute(a *attempt) storedReply {
 		return reject(wire.Busy, wire.Handover)
 	case a.Bundled && a.DeclaresWrite && s.replyBytes(a) > request.MaxBundleReplyBytes:
 		return reject(wire.TooLarge, wire.NoReason)
+	case a.ReplyLease > 0 && int64(s.replyBytes(a)) > a.ReplyLease:
+		return storedReply{result: forward.Shortage(s.replyBytes(a))}
 	}
 	reply := s.apply(a)
-	if a.Retryable {
+	// A large reply is stored only if the request has had an effect.
+	if a.Retryable && (a.MayWrite() || len(reply.result.Reply) <= request.MaxStreamedReplyBytes) {
 		s.stored[key] = reply
 	}
 	return reply
@@ -350,7 +369,7 @@ var sharedReply = make([]byte, 32*largeReply)
 func (s *simulation) replyBytes(a *attempt) (size int) {
 	for _, r := range a.members {
 		size += 5
-		if strings.HasPrefix(r.text, "LRANGE") {
+		if strings.Contains(r.text, " 0 -1") || strings.Contains(r.text, " large") {
 			size += largeReply - 5
 		}
 	}

@@ -16,9 +16,9 @@ import (
 // determines whether another attempt is safe and how long to pause before it.
 //
 // A call is retried until its deadline, which is request-timeout after it reached the head of its
-// queue. There are two exceptions. A blocking command is retried for as long as its client is
-// waiting. And as in Redis, a call that is delayed by a bulk job waits for it rather than failing
-// (docs/design/scripts.md).
+// queue. There are three exceptions. A blocking command is retried for as long as its client is
+// waiting. A wait for memory, here or on a node, has its own limit (memory.go). And as in Redis, a
+// call that is delayed by a bulk job waits for it rather than failing (docs/design/scripts.md).
 
 // Retry tells the driver where to send an attempt that follows a failure.
 type Retry struct {
@@ -41,6 +41,7 @@ const (
 	resendElsewhere               // the call needs the coordinator, or should not have gone there
 	probeLeaders                  // the leaders of the keys must be asked about blocked clients first
 	awaitHandover                 // a blocked client must be served first
+	reserveMemory                 // the reply did not fit
 	backOff                       // the cluster may be able to execute the call after a pause
 )
 
@@ -54,9 +55,9 @@ func (p *Pipeline) remedyFor(c *Call) remedy {
 	switch {
 	case r.IsSettled():
 		return accept
-	case r.DroppedBytes > 0:
-		return backOff
-	case c.Delegated:
+	case c.isShortage():
+		return reserveMemory
+	case c.Delegated, r.NeededBytes > 0:
 		return accept
 	case r.Status == wire.NeedsCoordinator && !c.ToCoordinator, isUnchecked && c.coordinator.isDetour:
 		return resendElsewhere
@@ -101,10 +102,6 @@ const maxBudgetPause = 20 * time.Millisecond
 func (p *Pipeline) backOff(c *Call) {
 	r := &c.Result
 	a := &c.attempts
-	if r.DroppedBytes > 0 {
-		p.emit(AwaitMemory, c, awaitingMemory)
-		return
-	}
 	a.policy.Outcome = r.Outcome
 	a.policy.Status = r.Status
 	random := p.shared.Random()
@@ -125,39 +122,26 @@ func (p *Pipeline) backOff(c *Call) {
 	case r.Reason == wire.ReplyBudget:
 		next.Wait = min(next.Wait, backoff.Jitter(maxBudgetPause, random))
 	}
+	if r.Reason == wire.NoMemory || r.Reason == wire.ReplyBudget { // the node is short of memory
+		p.recordWait(c, p.now.Sub(a.sentAt)+next.Wait)
+	}
 	p.extendForBulkJob(c)
 	switch {
 	case !p.hasTimeForAttempt(c):
 		p.giveUp(c)
 	case next.Wait == 0:
-		p.retryWithMemory(c)
+		p.retry(c)
 	default:
 		p.pause(c, p.now.Add(next.Wait))
 	}
 }
 
-// retryWithMemory is like retry, but first waits for memory if the call is a write whose reply may be
-// large. A write that may already have been executed never waits, because the partition stores its
-// reply for only a few seconds.
-func (p *Pipeline) retryWithMemory(c *Call) {
-	mayHaveLargeReply := !c.ReadOnly && !c.contents.onlyShortWrites
-	if mayHaveLargeReply && !c.attempts.isInDoubt && p.now.Before(c.Deadline) && p.env.ReplyMustWait(0) {
-		p.emit(AwaitMemory, c, awaitingMemory)
-		return
-	}
-	p.retry(c)
-}
-
 // retry makes the next attempt of a call after its pause, unless it is too late for that.
 func (p *Pipeline) retry(c *Call) {
 	p.extendForBulkJob(c)
-	switch {
-	case p.client.Closed.Load():
-		p.fail(c, errCanceled)
-	case !p.env.MayRetry(c) && c.Blocks:
-		p.fail(c, errTimeout)
-	case !p.env.MayRetry(c):
-		p.fail(c, errCanceled)
+	switch err := p.interruption(c); {
+	case err != nil:
+		p.fail(c, err)
 	case !p.hasTimeForAttempt(c):
 		p.giveUp(c)
 	default:
@@ -168,6 +152,19 @@ func (p *Pipeline) retry(c *Call) {
 		}
 		p.attemptAlone(c)
 	}
+}
+
+// interruption returns the error for a call that must make no further attempt, or nil.
+func (p *Pipeline) interruption(c *Call) *wire.Error {
+	switch {
+	case p.client.Closed.Load():
+		return errCanceled
+	case p.env.MayRetry(c):
+		return nil
+	case c.Blocks:
+		return errTimeout
+	}
+	return errCanceled
 }
 
 // relocate updates a call's partition, because a split may have moved its first key since the call
@@ -253,7 +250,7 @@ func (p *Pipeline) Tick(now time.Time) {
 		if c.isRejectedForHandover() {
 			p.begin(c)
 		} else {
-			p.retryWithMemory(c)
+			p.retry(c)
 		}
 	}
 	p.startHeads()

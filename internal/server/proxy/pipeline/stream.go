@@ -98,7 +98,8 @@ func (p *Pipeline) sendBehindPredecessor(c *Call) bool {
 	if !c.continuesStream() || c.skipped || prev.stream.depth >= p.streams.maxDepth || p.client.Closed.Load() {
 		return false
 	}
-	needsAttempt := c.phase == unsent || (c.phase == replied && p.remedyFor(c) != accept)
+	// Only the head of a queue reserves memory.
+	needsAttempt := (c.phase == unsent && c.memory.need == 0) || (c.phase == replied && p.remedyFor(c) != accept)
 	if !needsAttempt || !prev.mayBeFollowed() || prev.attempts.count == c.stream.prevAttempt {
 		return false
 	}

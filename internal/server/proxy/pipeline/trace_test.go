@@ -25,9 +25,10 @@ import (
 //	client                  the client sends the requests on the following lines; "3x" repeats one
 //	reply 1 2 [size=n]      these calls succeed; index=n reports a log index
 //	reply 1 reason=name     the call has a reply that comes with a reason, or is unrecorded
-//	reject 1 STATUS         a node rejects the call; also reason=name, leader=address, dropped=n
+//	reject 1 STATUS         a node rejects the call; also reason=name, leader=address
+//	short 1 need=n          the reply does not fit, so the node rejects the call or the driver discards it
 //	lose 1 [unsent|timeout] the attempt gets no result, after it was sent or before
-//	resume 1                the call's Prepare, AwaitTurn or AwaitMemory has finished
+//	resume 1                the call's Prepare, AwaitTurn or AwaitMemory has finished; "failed" if in vain
 //	wait 10ms               time passes
 //	native [read]           a native client sends a request
 //	publish                 the front end asks how to handle a PUBLISH
@@ -75,7 +76,7 @@ func newTracer(t *testing.T) *tracer {
 var reasonNames = map[string]wire.Reason{
 	"missing-script": wire.MissingScript, "reply-limit": wire.ReplyLimit, "key-reserved": wire.KeyReserved,
 	"handover": wire.Handover, "push-pending": wire.PushPending, "reply-budget": wire.ReplyBudget,
-	"handover-elsewhere": wire.HandoverElsewhere,
+	"handover-elsewhere": wire.HandoverElsewhere, "no-memory": wire.NoMemory,
 }
 
 func (tr *tracer) run(step *datadriven.TestData) {
@@ -91,14 +92,19 @@ func (tr *tracer) run(step *datadriven.TestData) {
 				tr.add(strings.TrimSpace(line))
 			}
 		}
-	case "reply", "reject", "lose":
+	case "reply", "reject", "short", "lose":
 		for _, c := range tr.take(step) {
 			c.Result = tr.resultOf(step)
 			p.Receive(tr.now, c)
 			tr.act()
 		}
 	case "resume":
-		p.Resume(tr.now, tr.take(step)[0])
+		c := tr.take(step)[0]
+		c.Result = forward.Result{}
+		if step.HasArg("failed") {
+			c.Result = forward.Failure(wire.Busy, "waited too long")
+		}
+		p.Resume(tr.now, c)
 	case "wait":
 		end := tr.now.Add(tr.duration(step.CmdArgs[0].Key))
 		for at := p.Deadline(); !at.IsZero() && !at.After(end); at = p.Deadline() {
@@ -140,7 +146,7 @@ func (tr *tracer) take(step *datadriven.TestData) (calls []*Call) {
 	return calls
 }
 
-// resultOf returns the result that a reply, reject or lose step describes.
+// resultOf returns the result that a step describes.
 func (tr *tracer) resultOf(step *datadriven.TestData) (r forward.Result) {
 	switch {
 	case step.Cmd == "reply":
@@ -154,7 +160,10 @@ func (tr *tracer) resultOf(step *datadriven.TestData) (r forward.Result) {
 		i := slices.IndexFunc(wire.Statuses(), func(s wire.StatusInfo) bool { return step.HasArg(s.Name) })
 		r = forward.Failure(wire.Statuses()[i].Status, "the node's explanation")
 		step.MaybeScanArgs(tr.t, "leader", &r.Leader)
-		step.MaybeScanArgs(tr.t, "dropped", &r.DroppedBytes)
+	case step.Cmd == "short":
+		var need int
+		step.ScanArgs(tr.t, "need", &need)
+		return forward.Shortage(need)
 	case step.HasArg("unsent"):
 		r = forward.Result{Effect: wire.NotExecuted, Status: wire.Unavailable, Outcome: retry.LostUnsent, Text: "not connected"}
 	case step.HasArg("timeout"):
@@ -196,8 +205,12 @@ func (tr *tracer) set(arg datadriven.CmdArg) {
 		tr.isBarrierPending = arg.Vals[0] == "pending"
 	case "bulk-wait":
 		tr.bulkWait = tr.duration(arg.Vals[0])
-	case "lacks-memory":
-		tr.lacksMemory = arg.Vals[0] == "yes"
+	case "spare":
+		tr.spareBytes = numbers[0]
+	case "overdrawn":
+		tr.isOverdrawn = arg.Vals[0] == "yes"
+	case "old-nodes":
+		tr.hasOldNodes = true
 	case "forbidden":
 		tr.isForbidden = true
 	case "closed":
@@ -236,7 +249,7 @@ func (tr *tracer) print(action Action) {
 	case AwaitTurn:
 		fmt.Fprintf(out, "await the turn of %s\n", name)
 	case AwaitMemory:
-		fmt.Fprintf(out, "await memory for %s\n", name)
+		fmt.Fprintf(out, "await %d bytes for %s, at most %v\n", c.Need, name, c.WaitUntil.Sub(tr.now))
 	default:
 		fmt.Fprintf(out, "%s: %s%s\n", describeTarget(action, name), describeCommands(c.Commands), describeOptions(c))
 	}
@@ -285,7 +298,9 @@ func describeOptions(c *Call) string {
 	add(c.MayBeRetry, "may be a retry")
 	add(c.Probe, "probe")
 	add(c.AwaitsHandover, "awaits handover")
-	add(c.ReplyLimit != 0, "reply limit %d", c.ReplyLimit)
+	add(c.ReadOnly && c.ReplyLimit != 0, "reply limit %d", c.ReplyLimit)
+	// The usual lease is omitted, because nearly every write has it.
+	add(!c.ReadOnly && c.ReplyLimit%testSpareBytes != 0, "lease %d", c.ReplyLimit)
 	add(c.ReadOnly && c.Level != wire.ConsistencyDefault, "level %s %d", c.Level.Name(), c.LevelArg)
 	add(c.Retry.Number > 0, "retry %d", c.Retry.Number)
 	add(c.Retry.Leader != "", "redirected to %s", c.Retry.Leader)

@@ -1,0 +1,147 @@
+package proxy
+
+import (
+	"context"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/request/forward"
+)
+
+// This file charges the reply of a call to its lease, and waits for memory. Package pipeline
+// documents the rules.
+
+// spareDivisor is the fraction of the free memory that replies may take without a reservation.
+const spareDivisor = 8
+
+func (e environment) SpareBytes() int {
+	buffers := e.c.proxy.Buffers
+	if buffers.Waiting() > 0 {
+		return 0
+	}
+	return int(buffers.Available() / spareDivisor / max(e.c.cluster.inProgress.Load(), 1))
+}
+
+func (e environment) IsOverdrawn() bool {
+	isOverdrawn := &e.c.cluster.isOverdrawn
+	if isOverdrawn.Load() && e.c.proxy.Buffers.Available() > 0 {
+		isOverdrawn.Store(false)
+	}
+	return isOverdrawn.Load()
+}
+
+func (e environment) NodesEnforceLeases() bool {
+	return e.c.cluster.Version().Current() >= clusterversion.V6
+}
+
+// estimate returns the memory to reserve for the reply to r. Only nodes that do not enforce leases
+// make that necessary, and only this node's own replicas make it possible.
+func (c *ConnBackend) estimate(r *request.Request) (bytes int) {
+	if c.engine == nil || (environment{c}).NodesEnforceLeases() || !r.WritesAndReturnsData() {
+		return 0
+	}
+	if bytes = c.engine.EstimateReply(r); bytes <= budget.Prompt {
+		return 0
+	}
+	return min(bytes, int(c.proxy.Buffers.RequestCapacity()/4)) // an overestimate must not fail the request
+}
+
+// lease returns the lease that pays for the call's reply.
+func (f *call) lease() *budget.Lease {
+	if f.whole != nil {
+		return &f.partLease
+	}
+	return f.Members[0].Reply.Lease
+}
+
+// ReserveReply implements nodeclient.Reserver. It charges the lease for a reply that is arriving, or
+// returns false if the reply has to be discarded.
+func (f *call) ReserveReply(size int) bool {
+	if size <= request.SmallReplyBytes || f.whole != nil { // the request's own charge covers these
+		return true
+	}
+	lease := f.lease()
+	missing := max(size-lease.Used(), 0)
+	mayDiscard := f.MayDiscard(size)
+	share := f.ReplyShare()
+	// The node has already applied the share to a call that is declared read-only.
+	exceedsShare := mayDiscard && !f.ReadOnly && share > 0 && size > share
+	switch {
+	case !exceedsShare && lease.TryGrow(missing):
+	case mayDiscard:
+		f.needed = size
+		return false
+	default:
+		lease.Force(missing)
+		if size > budget.Prompt*len(f.Members) && size > f.ReplyLimit {
+			f.conn.cluster.isOverdrawn.Store(true)
+		}
+	}
+	return true
+}
+
+// chargeReply accounts for the reply to an attempt that has ended, or discards it.
+func (f *call) chargeReply() {
+	if f.needed > 0 || !f.ReserveReply(len(f.reply.Body)) {
+		f.reply = wire.Response{}
+	}
+}
+
+// releaseMemory frees the memory of an attempt that has failed, so that the call holds none while it
+// waits.
+func (f *call) releaseMemory() {
+	lease := f.lease()
+	switch r := &f.Result; {
+	case r.NeededBytes > 0 && f.Need > 0: // keep the place in the queue
+		lease.Shrink(lease.Used())
+		lease.Trim()
+	// The partition will have space within moments, unless this very call keeps it from freeing any.
+	case r.Reason == wire.ReplyBudget && !f.MayHaveWritten():
+	default:
+		lease.Close()
+	}
+}
+
+// awaitMemory performs the action AwaitMemory.
+func (f *call) awaitMemory() {
+	c := f.conn
+	lease := f.lease()
+	f.Result = forward.Result{}
+	if lease.Reserve(f.Need) {
+		c.post(f)
+		return
+	}
+	c.holdSlots(0) // as in awaitTurn
+	until := f.WaitUntil
+	if !f.expiresAt.IsZero() && f.expiresAt.Before(until) {
+		until = f.expiresAt
+	}
+	cancel := lease.Await(f.Need, func(err error) {
+		// A client that has left would never receive what its write removes.
+		hasLeft := !f.ReadOnly && c.client.State().HungUp.Load()
+		if (err == nil && hasLeft) || (err == context.Canceled && !time.Now().Before(until)) {
+			err = budget.ErrWaited
+		}
+		f.err = err
+		c.post(f)
+	})
+	if wait := until.Sub(c.now); wait < budget.MaxWait { // otherwise the queue ends the wait
+		f.waitTimer = time.AfterFunc(wait, cancel)
+	}
+}
+
+// endWait reports the end of AwaitMemory.
+func (f *call) endWait() {
+	if f.waitTimer != nil {
+		f.waitTimer.Stop()
+		f.waitTimer = nil
+	}
+	if f.err != nil {
+		f.setResult()
+		f.lease().Close()
+	}
+	f.conn.pipeline.Resume(f.conn.now, &f.Call)
+}
