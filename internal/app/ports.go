@@ -136,6 +136,7 @@ func (p *ports) serveAdmin(o adminport.Options) {
 	}
 	o.Hosts = p.settings.AdminNames()
 	o.Limiter = p.server.Access.LoginLimiter
+	o.Buffers = p.server.Buffers
 	o.RequireTLS = p.settings.AddrRequiresTLS()
 	o.RequireCertificate = o.RequireTLS && p.settings.TLSClientCA != ""
 	if !p.settings.DebugEndpoints {

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/redis"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
@@ -68,8 +68,8 @@ func TestBufferLimit_RejectsAConnectionThatBuffersTooMuch(t *testing.T) {
 					t.Fatalf("Buffers.Used() = %d, want at most %d", used, testBufferLimit)
 				}
 			}
-			if !strings.Contains(reply, "-ERR "+request.ErrBuffersTooSmall.Text) {
-				t.Fatalf("last reply = %.100q, want ErrBuffersTooSmall", reply)
+			if !strings.Contains(reply, "-ERR "+budget.ErrTooLarge.Error()) {
+				t.Fatalf("last reply = %.100q, want ErrTooLarge", reply)
 			}
 			other.Want("+OK", "SET a b")
 			other.Want("b", `EVAL "return redis.call('GET', 'a')" 0`)
@@ -95,7 +95,7 @@ func TestBufferLimit_SmallRequestsWorkWhenItIsUsedUp(t *testing.T) {
 	h.Server.Buffers.Add(testBufferLimit)
 	large := strings.Repeat("x", 100<<10)
 	c.Pipelined(func(p *resptest.Pipeline) {
-		p.Want("-BUSY "+request.ErrBuffersFull.Text, "SET large", large)
+		p.Want("-BUSY "+budget.ErrWaited.Error(), "SET large", large)
 		p.Want("+OK", "SET small 1")
 		p.Want(0, "EXISTS large")
 	})
@@ -194,7 +194,7 @@ func TestBufferLimit_SmallNativeRequestsWorkBesideLargeOnes(t *testing.T) {
 	}
 	for size, rejected := range map[int]bool{100: false, 10 << 10: true} {
 		n.Session.Input(harness.Frame(1, wire.OpPing, 0, make([]byte, size)))
-		if got := n.Take(); got == "" || strings.Contains(got, request.ErrBuffersFull.Text) != rejected {
+		if got := n.Take(); got == "" || strings.Contains(got, budget.ErrWaited.Error()) != rejected {
 			t.Errorf("ping of %d bytes = %.100q, want rejected = %v", size, got, rejected)
 		}
 	}

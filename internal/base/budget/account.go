@@ -65,6 +65,18 @@ func (a *Account) Add(n int) {
 // Give releases n bytes previously charged by Take or Add.
 func (a *Account) Give(n int) { a.Add(-n) }
 
+// TakeFromLeases is like Take, but overdraws the budget if leases have left input less than its
+// share. Leases cannot grow until the overdraft is gone.
+func (a *Account) TakeFromLeases(n int) bool {
+	b := a.budget
+	u := b.queue.usage()
+	if b.Used()-b.Pool.Used()-b.Leased()+int64(n) > u.share(inputShare) || a.closed.Load() {
+		return false
+	}
+	a.Add(n)
+	return true
+}
+
 // Leased returns the part of Held that belongs to leases.
 func (a *Account) Leased() int64 { return a.leased.Load() }
 

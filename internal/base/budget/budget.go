@@ -105,6 +105,15 @@ func (b *Budget) Above(percent, n int) bool {
 	return b.Used()-b.Pool.Used()+int64(n) > b.RequestCapacity()/100*int64(percent)
 }
 
+// Low reports whether requests and replies would use more than half of RequestCapacity after
+// charging n more bytes. In that state, the server applies backpressure to pipelines, which preserves
+// the other half for large requests that cannot be split.
+func (b *Budget) Low(n int) bool { return b.Above(50, n) }
+
+// Excess returns the number of bytes by which Used exceeds Capacity. It is negative while memory is
+// available.
+func (b *Budget) Excess() int64 { return b.Used() - b.Capacity() }
+
 // Used returns the number of bytes in use. It can exceed the limit only after a call to Add or
 // after the limit has been lowered.
 func (b *Budget) Used() int64 { return b.used.Load() }

@@ -217,6 +217,16 @@ func (l *Lease) Await(need int, ready func(error)) (cancel func()) {
 	return l.account.budget.queue.add(&waiter{lease: l, need: max(need, 1), ready: ready})
 }
 
+// Obtain is like Reserve, but waits for the memory if necessary. The amount is an estimate, so it is
+// reduced to what the budget can always provide.
+func (l *Lease) Obtain(ctx context.Context, total int) error {
+	total = min(total, int(l.account.budget.RequestCapacity()/4))
+	if l.Reserve(total) {
+		return nil
+	}
+	return l.Wait(ctx, total)
+}
+
 // Wait is like Await, but blocks until the wait is over or ctx is done.
 func (l *Lease) Wait(ctx context.Context, need int) error {
 	result := make(chan error, 1)

@@ -17,6 +17,8 @@ const (
 const (
 	// leaseShare is what all leases may hold together. The rest is for input and small requests.
 	leaseShare = 12
+	// inputShare is what input and caches may hold, however much the leases hold.
+	inputShare = 6
 	// unprovenShare is what the clients that are not known to be fast may hold together.
 	unprovenShare = 6
 	// trialShare replaces unprovenShare for a request that is on trial.
@@ -124,8 +126,12 @@ func (b *barrier) add(c claim, u usage) {
 // reserveSize returns the size of the reserve for operators, which comes on top of the shares.
 func (q *queue) reserveSize() int64 { return min(8<<20, q.budget.MinCapacity()/4) }
 
-// MaxLease returns the largest amount for which a request may wait.
+// Contested returns the number of leased bytes that may stand in the way of a waiting request.
+func (b *Budget) Contested() int64 { return b.Leased() - b.queue.usage().share(idleShare) }
+
+// MaxLease returns the largest amount for which a request may wait: what would be free without any
+// leases, but at least half of the memory for requests. Below that half, a lack of memory may pass.
 func (b *Budget) MaxLease() int64 {
-	largest := max(b.RequestCapacity(), min(b.Base(), b.Limit()))
-	return largest - largest/8
+	u := b.queue.usage()
+	return max(u.free+u.fast+u.unproven, max(u.capacity, min(b.Base(), b.Limit()))/2)
 }

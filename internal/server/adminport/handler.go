@@ -65,7 +65,11 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'")
-	h.mux.ServeHTTP(w, r)
+	if h.opts.Buffers == nil {
+		h.mux.ServeHTTP(w, r)
+		return
+	}
+	serveWithMemory(h.opts.Buffers, &h.mux, w, r)
 }
 
 // guardData wraps next, which exposes data, so that it serves only connections that are as well
@@ -261,9 +265,11 @@ func (h *handler) metrics(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Encoding", "gzip")
-	compressed := gzip.NewWriter(w)
+	var body bytes.Buffer
+	compressed := gzip.NewWriter(&body)
 	compressed.Write(text.Bytes())
 	compressed.Close()
+	w.Write(body.Bytes())
 }
 
 func (h *handler) stats(w http.ResponseWriter, _ *http.Request) {

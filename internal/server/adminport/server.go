@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
@@ -29,12 +30,13 @@ const (
 // Options configure the admin server.
 type Options struct {
 	State   func() stats.State
-	Stats   func() any    // returns the body of /api/v1/stats
-	Metrics Collector     // served at /metrics
-	Console Console       // the web console; if nil, / serves Stats instead
-	Hosts   []string      // allowed host names, besides localhost and IP addresses
-	Users   *auth.Users   // nil disables authentication
-	Limiter *auth.Limiter // nil disables the limit on failed logins
+	Stats   func() any     // returns the body of /api/v1/stats
+	Metrics Collector      // served at /metrics
+	Console Console        // the web console; if nil, / serves Stats instead
+	Hosts   []string       // allowed host names, besides localhost and IP addresses
+	Users   *auth.Users    // nil disables authentication
+	Limiter *auth.Limiter  // nil disables the limit on failed logins
+	Buffers *budget.Budget // pays for the responses; if nil, they are not counted
 	// RequireTLS and RequireCertificate describe the client port. They apply to the console and to
 	// profiles, which expose data. Loopback connections need TLS only for a certificate.
 	RequireTLS, RequireCertificate bool

@@ -77,7 +77,13 @@ func serveBackup(s *frontEnd, req *wire.Request) error {
 			ctx, cancel = context.WithTimeout(ctx, deadline)
 			defer cancel()
 		}
-		err := backUp(ctx, w, &body, flags)
+		var err error
+		if flags == 0 { // a piece is read into a buffer, and then copied to the reply
+			err = w.Lease().Obtain(ctx, 2*int(s.service.pieceLimit(&body)))
+		}
+		if err == nil {
+			err = backUp(ctx, w, &body, flags)
+		}
 		backupGone = errors.Is(err, nodeapi.ErrBackupGone)
 		switch {
 		case backupGone:

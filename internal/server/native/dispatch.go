@@ -81,6 +81,9 @@ func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 		}
 	}
 	conn.EndWaitForUnpause()
+	if s.repeated != nil {
+		s.repeated.shortenDeadline(req)
+	}
 	// Save the request ID and the other details that are needed to build the reply.
 	s.id = s.identify(req)
 	s.calls = &conn.Meter.Traffic.Native[req.Op]
@@ -97,6 +100,9 @@ func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 	}
 	if err == nil {
 		err = s.serveOp(req)
+	}
+	if err != nil && s.awaitMemory(frame, err) {
+		err = nil
 	}
 	// Queue.Open counts the deferred replies. If it is unchanged, this request has already
 	// finished.

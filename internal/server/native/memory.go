@@ -12,9 +12,9 @@ import (
 // little memory.
 
 // requestCost estimates the memory, in bytes, that a native request uses while it is in progress.
-// It adds the overhead per argument or item to session.Shared.RequestCost.
+// It adds the overhead per argument or item to session.Memory.RequestCost.
 func (s *frontEnd) requestCost(req *wire.Request) int {
-	cost := s.shared.RequestCost(len(req.Body), 1)
+	cost := s.conn.Memory.RequestCost(len(req.Body), 1)
 	switch req.Op { // a malformed body is rejected later, so ignore it here
 	case wire.OpCommand:
 		var args wire.CommandArgs
@@ -45,21 +45,20 @@ func (s *frontEnd) requestCost(req *wire.Request) int {
 // admitted if the connection has nothing else in flight.
 func (s *frontEnd) reserveForRequest(req *wire.Request) error {
 	memory := &s.conn.Memory
-	memory.Request = s.requestCost(req)
-	small := memory.Request <= session.SmallRequest
+	memory.SetRequest(s.requestCost(req))
+	small := memory.Request() <= session.SmallRequest
 	// Covers reports whether the memory already charged to the connection is enough for this
 	// request. Its argument is the size of a queued MULTI transaction, which native connections do
 	// not have.
 	if memory.Covers(0) || (small && s.conn.Queue.Open == 0) {
 		return nil
 	}
-	// Charge for the connection's current needs, which now include memory.Request, and nothing
+	// Charge for the connection's current needs, which now include memory.Request(), and nothing
 	// extra.
 	err := memory.Charge(0)
 	// A forwarding node or router multiplexes many clients on one connection. Let small requests
 	// use the reserve, so that they do not fail because of other clients' large requests.
-	if err != nil && small && s.conn.Account.TakeReserve(memory.Request) {
-		memory.Charged += memory.Request
+	if err != nil && small && memory.ChargeFromReserve() {
 		return nil
 	}
 	return err

@@ -38,6 +38,12 @@ func DescribeClient(conn *session.Session) string {
 	return strings.TrimSpace(c.Line(conn.Shared.NowMs()))
 }
 
+// isACLLogQuery reports whether cmd is an ACL LOG that only lists entries. The command table cannot
+// tell it from ACL LOG RESET.
+func (s *frontEnd) isACLLogQuery(cmd call) bool {
+	return cmd.spec == s.service.aclLog && !resp.EqualFold(cmd.args[len(cmd.args)-1], "reset")
+}
+
 // handleACLLog executes ACL LOG [count | RESET]. It lists the most recent denials, 10 by default.
 func handleACLLog(s *frontEnd, cmd call) {
 	if len(cmd.args) == 3 && resp.EqualFold(cmd.args[2], "reset") {

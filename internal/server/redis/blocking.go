@@ -85,7 +85,7 @@ func (s *frontEnd) block(spec *command.Spec, args [][]byte) bool {
 	}
 	b.event = s.conn.NewSignal(b.handleEvents)
 	// Charge the request a second time, for its entry in each key's wait queue.
-	b.pending.Charge(s.conn.Memory.Request)
+	b.pending.Charge(s.conn.Memory.Request())
 	if s.tracked != nil {
 		s.tracked.Blocks()
 	}
@@ -308,7 +308,7 @@ func (b *blocked) handleReply(reply *request.Reply) (again bool) {
 	case request.MustRetry(reply.Err):
 		b.retry = true
 		b.beginWaiting()
-		b.s.conn.WhenRetryable(func() { b.signal(eventWoken) })
+		b.s.conn.Memory.WhenRetryable(func() { b.signal(eventWoken) })
 	case reply.Err != nil:
 		b.fail(reply.Err)
 	case isNull && len(b.untried) > 0:
@@ -382,7 +382,7 @@ func (b *blocked) timeOut() {
 func (b *blocked) finish(served bool) {
 	s := b.s
 	b.done = true
-	s.conn.AbandonRetry()
+	s.conn.Memory.TakeRetry().Abandon()
 	b.waiter.Leave(served)
 	s.blocked.Store(nil)
 	if b.timer != nil {

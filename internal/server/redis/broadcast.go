@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -51,7 +52,14 @@ type broadcastCommand struct {
 	// listsChannels is set if the reply is a list of channels, which must be filtered by the user's
 	// permissions.
 	listsChannels bool
+	// running limits how many broadcasts of a command with a large reply run at once. The replies of
+	// all processes, and the copies made to merge them, exist before their size is known. It is nil
+	// for commands with short replies.
+	running chan struct{}
 }
+
+// maxLargeBroadcasts is the capacity of broadcastCommand.running.
+const maxLargeBroadcasts = 2
 
 // reach is a set of flags that determine which processes receive a broadcast and which of them must
 // reply. By default, all processes receive it, and all must reply except those that are known to be
@@ -77,7 +85,8 @@ func broadcastCommands() map[string]*broadcastCommand {
 	findScripts := &broadcastCommand{
 		local: findScriptsHere, everywhere: findScriptsEverywhere, anyPort: true, idempotent: true,
 	}
-	return map[string]*broadcastCommand{
+	showScript := *findScripts
+	all := map[string]*broadcastCommand{
 		"client|list":    {local: listClients, join: proxy.Concat, reach: untilDown},
 		"client|unblock": {local: unblockClient, join: proxy.Sum, oneClient: true},
 		"client|kill":    {local: killClients, join: proxy.Sum, reach: evenIfDown},
@@ -90,7 +99,7 @@ func broadcastCommands() map[string]*broadcastCommand {
 		"script|load":          {local: loadScript, anyPort: true, idempotent: true},
 		"script|flush":         {local: flushScripts, everywhere: flushEverywhere, anyPort: true},
 		"script|exists":        findScripts,
-		"script|show":          findScripts,
+		"script|show":          &showScript,
 		"config|set":           {local: setHere, everywhere: setEverywhere, reach: nodesOnly},
 		"config|get":           {local: getHere, everywhere: getWithNodes, reach: nodesOnly, idempotent: true},
 		"config|rewrite":       {local: rewriteHere, join: proxy.AnyOK, reach: nodesOnly | evenIfDown},
@@ -100,6 +109,10 @@ func broadcastCommands() map[string]*broadcastCommand {
 		"pubsub|shardnumsub":   {local: countSubscribers, join: proxy.Sum, reach: untilDown},
 		"pubsub|numpat":        {local: countPatterns, join: proxy.Sum, reach: untilDown},
 	}
+	for _, name := range []string{"client|list", "script|show", "pubsub|channels", "pubsub|shardchannels"} {
+		all[name].running = make(chan struct{}, maxLargeBroadcasts)
+	}
+	return all
 }
 
 func handleBroadcast(s *frontEnd, cmd call) { s.broadcast(cmd, nil) }
@@ -139,10 +152,11 @@ func (s *frontEnd) broadcastInBackground(cmd call) *session.PendingReply {
 	toAll := s.reachesOthers(cmd.spec)
 	lookup := s.service.lookupKey(cmd.spec, args)
 	overlaps := s.repeatsScriptLookup(lookup)
-	pending := s.conn.InBackground(func(ctx context.Context, w *resp.Writer) error {
+	pending := s.inBackground(func(ctx context.Context, w *resp.Writer) error {
 		s.service.Broadcast(ctx, w, user, cmd.spec, args, toAll)
 		// SCRIPT EXISTS replies with the integer 0 for each missing script.
-		foundAll := lookup != "" && request.ErrorCode(w.Buf) == "" && !bytes.Contains(w.Buf, []byte(":0"))
+		foundAll := lookup != "" && !w.Exceeded() && request.ErrorCode(w.Buf) == "" &&
+			!bytes.Contains(w.Buf, []byte(":0"))
 		if foundAll {
 			s.service.lookups.add(lookup, s.shared.NowMs())
 		}
@@ -160,6 +174,24 @@ func (s *frontEnd) broadcastInBackground(cmd call) *session.PendingReply {
 func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User,
 	spec *command.Spec, args [][]byte, toAll bool,
 ) {
+	if running := s.broadcasts[spec.FullName()].running; toAll && running != nil {
+		waitCtx, cancel := context.WithTimeout(ctx, budget.MaxWait)
+		defer cancel()
+		select {
+		case running <- struct{}{}:
+			defer func() { <-running }()
+		case <-waitCtx.Done():
+			request.WriteError(w, cmp.Or(ctx.Err(), budget.ErrWaited))
+			return
+		}
+	}
+	s.broadcastNow(ctx, w, user, spec, args, toAll)
+}
+
+// broadcastNow is Broadcast without the limit on concurrency.
+func (s *Service) broadcastNow(ctx context.Context, w *resp.Writer, user *auth.User,
+	spec *command.Spec, args [][]byte, toAll bool,
+) {
 	c := s.broadcasts[spec.FullName()]
 	switch {
 	case user != auth.Everybody() && setsRequirePass(spec, args):
@@ -167,7 +199,7 @@ func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User
 		w.Error(errRequirePassForwarded)
 	case c.listsChannels && !user.Unrestricted():
 		all := resp.Writer{Proto: w.Proto}
-		s.Broadcast(ctx, &all, auth.Everybody(), spec, args, toAll)
+		s.broadcastNow(ctx, &all, auth.Everybody(), spec, args, toAll)
 		w.Raw(proxy.Filter(all.Buf, user.SeesChannel))
 	case !toAll:
 		c.local(s, w, args)

@@ -7,7 +7,7 @@ import (
 
 // This file charges RESP commands to the memory budget that all connections share (the buffer-limit
 // setting). A command is charged before it runs, for every copy of its arguments that it will make.
-// That amount is conn.Memory.Request: twice the size of the request, plus an overhead for each
+// That amount is conn.Memory.Request(): twice the size of the request, plus an overhead for each
 // argument.
 
 // cost returns the memory used by the transaction. The arguments count three times: once in the
@@ -23,23 +23,23 @@ func (t *transaction) cost() int { return 3*t.bytes + len(t.queue)*session.ItemB
 // reserveForCommand returns false.
 func (s *frontEnd) reserveForCommand(spec *command.Spec, args [][]byte) bool {
 	memory := &s.conn.Memory
-	if s.hasPending() && s.shared.LowOnBuffers() {
+	if s.hasPending() && s.shared.Buffers.Low(0) {
 		s.postpone(args)
 		return false
 	}
 	queued := s.transaction.open && !spec.Has(command.EndsTransaction)
 	// A small command that runs immediately and retains nothing needs no charge.
-	if memory.Request <= session.SmallRequest && !queued && spec.Tag != command.TagWatch && !s.hasPending() {
+	if memory.Request() <= session.SmallRequest && !queued && spec.Tag != command.TagWatch && !s.hasPending() {
 		return true
 	}
 	extra := 0
 	switch {
 	case queued || spec.Tag == command.TagWatch:
 		// The transaction retains the arguments, so they count three times instead of twice.
-		extra = memory.Request / 2
+		extra = memory.Request() / 2
 	case spec.Wait != nil:
 		// A blocking command, such as BLPOP, is charged twice while it waits.
-		extra = memory.Request
+		extra = memory.Request()
 	}
 	err := memory.Charge(extra)
 	switch {

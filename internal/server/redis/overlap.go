@@ -36,7 +36,7 @@ func (s *frontEnd) mayOverlap(spec *command.Spec, args [][]byte) bool {
 		// A server applies subscription changes immediately, so they could be reordered with
 		// messages that are still on the bus. Only commands of the same kind may overlap.
 		sameKind := spec.Has(command.Publishes) == noteOf(s.lastOnBus).spec.Has(command.Publishes)
-		return !isJob && sameKind && queue.Open < maxPendingReplies && !s.shared.LowOnBuffers() && s.onlyAwaitsBus()
+		return !isJob && sameKind && queue.Open < maxPendingReplies && !s.shared.Buffers.Low(0) && s.onlyAwaitsBus()
 	// The remaining cases rely on the proxy to keep requests in order. Switched means that some
 	// requests are still pending on the previous backend, where the proxy cannot order them.
 	case s.conn.Backend != s.conn.Proxy, s.conn.Switched(), queue.Open >= maxPendingReplies:
@@ -101,10 +101,13 @@ func (s *frontEnd) serveAhead(cmd call) {
 	} else {
 		out := s.out
 		s.out = &w.Buf
-		// The handler may change connection state, such as the selected database, that is cached in
-		// conn.Request.
-		s.conn.InvalidateRequest()
-		s.service.handlers[cmd.spec.ID](s, cmd)
+		if !s.serveHandler(cmd) { // w stays empty, and the command runs after the earlier ones
+			note := noteOf(w)
+			s.tracked = note.tracked
+			s.unshown = note.shown
+			*note = replyNote{}
+			w.Counts = nil
+		}
 		s.out = out
 		w.Muted = s.conn.Muted() // CLIENT REPLY ON unmutes its own reply
 	}

@@ -44,8 +44,8 @@ func (s *frontEnd) RunPostponed() bool {
 	s.execute(spec, args, err)
 	if !conn.Postponed() {
 		s.retrying = false
-		if s.blocked.Load() == nil {
-			conn.AbandonRetry()
+		if s.blocked.Load() == nil && s.execContinues == nil { // those repeat their own attempts
+			conn.Memory.TakeRetry().Abandon()
 		}
 		s.pausedScripts = scriptsUnchecked
 		s.conn.EndWaitForUnpause()

@@ -30,6 +30,7 @@ type Service struct {
 
 	handlers   []handler // indexed by Spec.ID
 	stateless  []statelessFunc
+	aclLog     *command.Spec // ACL LOG
 	broadcasts map[string]*broadcastCommand
 	// routers tracks the data-less forwarding processes that poll this node for broadcasts.
 	routers routerRegistry
@@ -67,6 +68,7 @@ func NewService(shared *session.Shared) *Service {
 		messaging: &shared.Messaging, access: &shared.Access, admin: &shared.Admin,
 		stateless: newStatelessFuncs(shared.Commands), broadcasts: broadcastCommands(),
 	}
+	s.aclLog = shared.Commands.Find("acl|log")
 	s.sender.service = s
 	s.routers.byName = map[string]*routerState{}
 	s.handlers = newHandlers(shared.Commands, s.stateless, shared.HasNode())

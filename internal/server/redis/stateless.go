@@ -85,7 +85,8 @@ func newStatelessFuncs(table *command.Table) []statelessFunc {
 // handleStateless is the handler for commands that are implemented only by a statelessFunc.
 func handleStateless(s *frontEnd, cmd call) {
 	// Limit the reply's size, because each name in a COMMAND request adds kilobytes to it.
-	request.BeginLimit(s.out, &s.limit, s.settings().OutputLimit, s.conn.Client())
+	s.limit = resp.Limit{Bytes: int(s.settings().OutputLimit)}
+	s.out.BeginLimit(&s.limit)
 	q := statelessCall{
 		Command: request.Command{Spec: cmd.spec, Args: cmd.args},
 		user:    s.conn.Login.User,
@@ -94,7 +95,9 @@ func handleStateless(s *frontEnd, cmd call) {
 		redisCluster: s.conn.RedisCluster,
 	}
 	s.service.stateless[cmd.spec.ID](s.service, s.out, q)
-	request.EndLimit(s.out, &s.limit)
+	if size, _ := s.out.EndLimit(); size > s.limit.Bytes {
+		s.out.Error(command.ErrReplyLimit)
+	}
 }
 
 // replyCommand is the statelessFunc for COMMAND and its subcommands.

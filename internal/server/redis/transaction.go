@@ -249,7 +249,7 @@ func handleExec(s *frontEnd, cmd call) {
 		s.out.NullArray()
 		return
 	}
-	s.conn.Memory.Request = t.cost() // a pending reply holds this charge after t is reset
+	s.conn.Memory.SetRequest(t.cost()) // a pending reply holds this charge after t is reset
 
 	r := s.newRequest(request.Transaction)
 	r.Database = t.database

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
@@ -75,7 +76,10 @@ func (e *execReply) proceed(start int) {
 	for e.next < len(e.queue) {
 		last := s.conn.Queue.Tail
 		if e.inFrontEnd[e.next] {
-			e.execute(e.queue[e.next])
+			if short := e.execute(e.queue[e.next], start); short != nil {
+				e.awaitMemory(short, start)
+				return
+			}
 		} else if len(e.fromBackend) > 0 {
 			s.out.Raw(e.fromBackend[0])
 			e.fromBackend = e.fromBackend[1:]
@@ -83,11 +87,24 @@ func (e *execReply) proceed(start int) {
 		e.next++
 		// A new pending reply means that the command went into the background.
 		if s.conn.Queue.Tail != last {
+			s.conn.Memory.EndAttempt(nil)
 			e.await(s.conn.Queue.Tail, start)
 			return
 		}
 	}
+	s.conn.Memory.EndAttempt(nil) // only now, so that the commands share one turn in the queue
+	s.out.Reserve(len(e.prefix))
 	s.out.Buf = slices.Insert(s.out.Buf, start, e.prefix...)
+}
+
+// awaitMemory suspends the EXEC reply until there is memory for the reply to its next command.
+func (e *execReply) awaitMemory(short error, start int) {
+	conn := e.s.conn
+	conn.Memory.EndAttempt(short)
+	placeholder := conn.NewPendingReply()
+	conn.Queue.Push(placeholder)
+	e.await(placeholder, start)
+	conn.Memory.WhenRetryable(placeholder.Deliver)
 }
 
 // await suspends the EXEC reply until w is done, and then resumes with proceed. This is needed for
@@ -113,14 +130,16 @@ func (e *execReply) await(w *session.PendingReply, start int) {
 	}
 }
 
-// execute runs the handler of one queued command.
-func (e *execReply) execute(c request.Command) {
+// execute runs the handler of one queued command, and returns a budget.Short if it must run again.
+// The reply to EXEC continues at offset execStart in the output.
+func (e *execReply) execute(c request.Command, execStart int) (short error) {
 	s := e.s
 	if e.prefix != nil { // the permissions may have changed during the wait
 		if err := s.conn.Login.LoadUser().Authorize(c.Spec, c.Args, s.Database); err != nil {
 			recordDenial(s, err, c.Spec)
 			request.WriteError(s.out, err)
-			return
+			s.conn.Memory.TakeRetry().Abandon()
+			return nil
 		}
 	}
 	start := len(s.out.Buf)
@@ -128,8 +147,16 @@ func (e *execReply) execute(c request.Command) {
 	s.conn.InvalidateRequest() // the handler may change state that the Request has copied
 	last := s.conn.Queue.Tail
 	s.withinExec = true
-	s.service.handlers[c.Spec.ID](s, call{c.Spec, c.Args})
+	short = s.runHandler(call{c.Spec, c.Args})
 	s.withinExec = false
+	if short != nil {
+		// The earlier replies stay in memory during the wait, so their total has to be limited.
+		if int64(len(e.prefix)+start-execStart) <= s.shared.Buffers.MaxLease()/4 {
+			return short
+		}
+		s.conn.Memory.EndAttempt(nil)
+		request.WriteError(s.out, budget.ErrTooLarge)
+	}
 	if s.conn.Queue.Tail == last { // an asynchronous command is counted when its reply arrives
 		counts := &s.conn.Meter.Counts.Commands[c.Spec.ID]
 		failed := request.CountError(s.out.Buf[start:]) > 0
@@ -139,4 +166,5 @@ func (e *execReply) execute(c request.Command) {
 			counts.RecordError(s.out.Buf[start:])
 		}
 	}
+	return nil
 }

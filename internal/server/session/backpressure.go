@@ -1,7 +1,6 @@
 package session
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -10,7 +9,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/request"
-	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 )
 
@@ -41,7 +39,6 @@ func (s *Shared) ReplyMustWait(bytes int) bool {
 	if !s.isShortOfBuffers(bytes, 0) {
 		return false
 	}
-	s.repliesWaited.Store(true)
 	return true
 }
 
@@ -118,9 +115,6 @@ func (s *Shared) serveBufferQueue() {
 		})
 		more = len(q.waiters) > 0
 		q.mu.Unlock()
-		if more && s.LowOnBuffers() {
-			s.repliesWaited.Store(true)
-		}
 		for _, wake := range woken {
 			wake()
 		}
@@ -242,8 +236,7 @@ func (s *Session) delayForBuffers(isWrite bool) error {
 	if !s.unordered && (s.hasLeft() || s.Now-d.since >= request.MaxBufferWait.Milliseconds()) {
 		d.since = 0
 		s.Shared.Buffers.Rejections.Add(1)
-		full, _ := s.Shared.bufferErrors()
-		return full
+		return budget.ErrWaited
 	}
 	return request.ErrBuffersShort
 }
@@ -257,49 +250,4 @@ func (s *Session) AfterBusy(wake func()) {
 	}
 	isForwardedWrite := s.delay.isWrite && s.Backend == s.Proxy
 	s.enqueueForBuffers(bufferWaiter{bytes: int(s.delay.bytes.Load()), isWrite: isForwardedWrite, wake: wake})
-}
-
-// closeStalledReaders disconnects clients that have stopped reading, if their replies have delayed
-// other requests or memory is short. It starts with the client that holds the most memory.
-func (s *Shared) closeStalledReaders(now int64) {
-	// Free enough to get back within both buffer-limit and the process's memory budget. If requests
-	// have had to wait, also bring unsent replies down to their guaranteed quarter.
-	shortfall := max(s.excess(), -s.Budget.Available())
-	if s.repliesWaited.Swap(false) {
-		shortfall = max(shortfall, s.Buffers.Leased()-s.Buffers.RequestCapacity()/4)
-	}
-	isLow := s.LowOnBuffers()
-	if shortfall <= 0 && !isLow {
-		return
-	}
-	type reader struct {
-		session *Session
-		bytes   int64
-	}
-	var stalled []reader
-	for _, ses := range s.Connections.Open() {
-		since := ses.Status.OutSince.Load()
-		// Never close a connection from another node or a router, because it carries the replies
-		// for many clients.
-		isClient := !ses.State.FromNode && !ses.fromRouter()
-		switch {
-		case !isClient || since == 0 || now-since <= netloop.StalledAfter.Milliseconds():
-		case isLow && ses.Messages.Queued.Load() > budget.Small:
-			// Subscribers share each message, so its memory is freed only when all the stalled
-			// subscribers have been closed.
-			s.Connections.Disconnect(ses, metrics.ClosedBufferLimit,
-				"the client stopped reading its messages, and the memory is needed for other clients")
-		default:
-			stalled = append(stalled, reader{ses, ses.Account.Held()})
-		}
-	}
-	slices.SortFunc(stalled, func(a, b reader) int { return cmp.Compare(b.bytes, a.bytes) })
-	for _, r := range stalled {
-		if shortfall <= 0 {
-			return
-		}
-		s.Connections.Disconnect(r.session, metrics.ClosedBufferLimit,
-			"the client stopped reading its replies, and the memory is needed for other clients")
-		shortfall -= r.bytes
-	}
 }

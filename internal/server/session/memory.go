@@ -1,19 +1,45 @@
 package session
 
-// Memory tracks the memory used by a connection's requests, in bytes. It is used only by the
-// session's goroutine. The total is charged to Session.Account in fixed steps, so accounting for a
-// small request usually takes a single comparison.
+import (
+	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// Memory tracks the memory that a connection charges to Session.Account. It is used only by the
+// session's goroutine. Replies and working memory are charged through leases. Input is charged in
+// fixed steps, so accounting for a small request usually takes a single comparison.
 //
-// A request is charged before it is executed, and the charge covers every copy that execution will
-// make. If the reply is deferred, the PendingReply takes over the charge. As a result, commands do
-// not need to do any accounting of their own.
+// A request is charged before it is executed, and the charge covers every copy of its arguments
+// that execution will make. If the reply is deferred, the PendingReply takes over the charge.
 type Memory struct {
 	session *Session
 
-	Request int // the request being executed
+	request int // the request being executed
 	waiting int // requests that are waiting for their replies
 	buffers int // the session's own buffers, as of the last call to Needed
 	Charged int // amount charged to the account for the above and the transaction
+
+	lease  budget.Lease // of the request that is being executed
+	retry  *Retry       // nil unless a request is going to be repeated
+	output budget.Lease // pays for Session.Out
+	unsent budget.Lease // pays for the output that the gate or the driver holds
+
+	// evicted is set, by any goroutine, once the connection has been told to discard its requests
+	// and close.
+	evicted atomic.Bool
+}
+
+// init opens the account of s, and ties the session's reply and output to their leases.
+func (m *Memory) init(s *Session) {
+	s.Account.Open(s.Shared.Buffers)
+	m.session = s
+	m.lease = s.Account.Lease()
+	m.output = s.Account.Lease()
+	m.unsent = s.Account.Lease()
+	s.Reply.Lease = &m.lease
+	s.Out = resp.NewWriter(2, &m.output)
 }
 
 const (
@@ -39,13 +65,19 @@ const (
 // RequestCost returns the memory that a request of the given size and argument count needs in
 // addition to the input buffer. This covers a copy of its arguments and its encoding for the log or
 // for another node. A very large request also pays for its replication.
-func (s *Shared) RequestCost(size, args int) int {
+func (m *Memory) RequestCost(size, args int) int {
 	cost := 2*size + args*ArgBytes
 	if size > freeBytes {
-		cost += int(s.Live.Current().ReplicationBytes(int64(size)))
+		cost += int(m.session.Shared.Live.Current().ReplicationBytes(int64(size)))
 	}
 	return cost
 }
+
+// SetRequest records the cost of the request that is about to be executed.
+func (m *Memory) SetRequest(cost int) { m.request = cost }
+
+// Request returns the cost of the request that is being executed.
+func (m *Memory) Request() int { return m.request }
 
 // Needed measures the session's buffers and returns the total that should currently be charged.
 func (m *Memory) Needed() int {
@@ -53,7 +85,7 @@ func (m *Memory) Needed() int {
 	parser, transaction := s.FrontEnd.Memory()
 	m.buffers = cap(s.input.buf) + parser + s.Queue.freeCount*pendingReplyBytes + s.State.BackendBytes
 	m.countOutput()
-	return m.Request + m.waiting + m.buffers + transaction - freeBytes
+	return m.request + m.waiting + m.buffers + transaction - freeBytes
 }
 
 // countOutput charges for a large output buffer, until the driver takes the buffer.
@@ -66,7 +98,7 @@ func (m *Memory) countOutput() {
 // Covers reports whether the existing charge already covers the current request, so that Charge
 // need not be called. transaction is the value returned by FrontEnd.Memory.
 func (m *Memory) Covers(transaction int) bool {
-	return m.Request+m.waiting+m.buffers+transaction-freeBytes <= m.Charged
+	return m.request+m.waiting+m.buffers+transaction-freeBytes <= m.Charged
 }
 
 // Charge ensures that the account covers the session's current memory plus more bytes. It returns
@@ -78,11 +110,21 @@ func (m *Memory) Charge(more int) error {
 		return nil
 	}
 	missing = roundToStep(missing)
-	if err := s.Shared.TakeBuffers(&s.Account, missing); err != nil {
+	if err := s.Shared.Reclaimer.Take(&s.Account, missing); err != nil {
 		return err
 	}
 	m.Charged += missing
 	return nil
+}
+
+// ChargeFromReserve charges for the current request from the part of the budget that is kept for
+// small requests, and reports whether it could.
+func (m *Memory) ChargeFromReserve() bool {
+	if !m.session.Account.TakeReserve(m.request) {
+		return false
+	}
+	m.Charged += m.request
+	return true
 }
 
 func roundToStep(n int) int { return (n + chargeStep - 1) / chargeStep * chargeStep }

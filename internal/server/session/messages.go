@@ -73,7 +73,7 @@ func (m *UnreadMessages) exhaustsBuffers(backlog int64, size int) bool {
 		return false
 	}
 	socketIsFull := m.session.Status.OutSince.Load() != 0
-	return backlog > shared.Buffers.RequestCapacity()/2 || (socketIsFull && shared.excess() > 0)
+	return backlog > shared.Buffers.RequestCapacity()/2 || (socketIsFull && shared.Buffers.Excess() > 0)
 }
 
 // slowSubscriber is the reason that is logged when a client exceeds MaxUnreadMessages.

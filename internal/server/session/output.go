@@ -100,4 +100,4 @@ func (s *Session) outputFull() bool {
 // inlined.
 //
 //go:noinline
-func (s *Shared) pausesOutput(bytes int) bool { return bytes >= PauseOutput || s.LowOnBuffers() }
+func (s *Shared) pausesOutput(bytes int) bool { return bytes >= PauseOutput || s.Buffers.Low(0) }

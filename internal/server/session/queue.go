@@ -120,7 +120,7 @@ func (s *Session) beginPending(w *PendingReply) {
 	w.Muted = s.muted
 	w.Began = s.Meter.Batch.Arrival()
 	w.parent = s.Meter.Parent
-	w.Charge(s.Memory.Request + pendingReplyBytes)
+	w.Charge(s.Memory.request + pendingReplyBytes)
 	s.Queue.Open++
 	s.Shared.Stats.InFlight.Add(1)
 }
@@ -130,6 +130,9 @@ func (s *Session) beginPending(w *PendingReply) {
 // written.
 func (s *Session) InBackground(work func(ctx context.Context, w *resp.Writer) error) *PendingReply {
 	w := s.NewPendingReply()
+	if s.Memory.lease.Active() {
+		s.Memory.lease.PassGrant(&w.lease)
+	}
 	ctx, cancel := s.Shared.Users.InEpoch(s.Shared.Ctx)
 	s.Shared.Background.Go(func() {
 		defer cancel()
@@ -140,10 +143,19 @@ func (s *Session) InBackground(work func(ctx context.Context, w *resp.Writer) er
 			w.Buf.Buf = nil
 			w.Reply.Err = err
 		}
-		w.Reply.Charge(backendClient{s})
+		w.Buf.Charge()
+		w.lease.Trim()
 		w.Deliver()
 	})
 	return w
+}
+
+// Repeatable adapts work that has no effect for InBackground. If its reply is refused memory, the
+// work is repeated after a wait.
+func Repeatable(work func(context.Context, *resp.Writer) error) func(context.Context, *resp.Writer) error {
+	return func(ctx context.Context, w *resp.Writer) error {
+		return request.WithMemory(ctx, w, w.Lease(), func() error { return work(ctx, w) })
+	}
 }
 
 // Push appends a pending reply to the queue, so that it is sent after the replies to earlier
@@ -171,7 +183,7 @@ func (q *ReplyQueue) pop() {
 // frees them when the session is idle.
 const (
 	maxFreeReplies       = 1024 // a thousand goroutines may share one Go client connection
-	lowMemoryFreeReplies = 4    // applies while Shared.LowOnBuffers is true
+	lowMemoryFreeReplies = 4    // applies while the budget is low
 )
 
 // endPending reverses beginPending, releases the reply's memory charges, and adds w to the free
@@ -197,7 +209,7 @@ func (s *Session) endPending(w *PendingReply) {
 		// still refer to w.
 		w.Buf.Buf = nil
 	}
-	freeListFull := q.freeCount >= maxFreeReplies || (q.freeCount >= lowMemoryFreeReplies && s.Shared.LowOnBuffers())
+	freeListFull := q.freeCount >= maxFreeReplies || (q.freeCount >= lowMemoryFreeReplies && s.Shared.Buffers.Low(0))
 	if freeListFull {
 		return
 	}

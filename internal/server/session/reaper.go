@@ -65,11 +65,11 @@ func (cs *Connections) recordEnd(ses *Session) {
 // RunReaper periodically closes connections that have timed out and reclaims unused memory. It
 // returns when s.Ctx is canceled.
 func (s *Shared) RunReaper() {
-	s.trimPool()
+	s.Reclaimer.trimPool()
 	for range timeutil.Ticks(s.Ctx.Done(), reapInterval) {
-		s.trimPool()
+		s.Reclaimer.trimPool()
 		s.Messaging.Hub.Shrink()
-		s.reclaimBorrowed()
+		s.Reclaimer.reclaimBorrowed()
 		s.Buffers.CapacityChanged()
 		s.ReapAll(s.NowMs())
 		s.Messaging.CheckLeaders()
@@ -83,7 +83,7 @@ func (s *Shared) RunReaper() {
 // ReapAll closes stalled readers if buffer memory is short, and then calls Reap for every
 // connection.
 func (s *Shared) ReapAll(now int64) {
-	s.closeStalledReaders(now)
+	s.Reclaimer.closeStalledReaders(now)
 	for _, ses := range s.Connections.Open() {
 		s.Connections.Reap(ses, now)
 	}

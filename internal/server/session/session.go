@@ -50,9 +50,6 @@ type Session struct {
 	// Account holds the connection's charges against buffer-limit. They are all released when the
 	// connection is closed.
 	Account budget.Account
-	// evicted is set once the connection has been told to discard its requests and close. See
-	// evict.
-	evicted atomic.Bool
 	// Spare is set while the connection is restricted to operator commands because memory is short.
 	// See connections.go.
 	Spare atomic.Bool
@@ -124,12 +121,8 @@ type Session struct {
 
 	// Accounting.
 
-	lease  budget.Lease // of the request that is being executed
-	retry  *retry       // nil unless a request is going to be repeated
-	output budget.Lease // pays for Out
-	unsent budget.Lease // pays for the output that the gate or the driver holds
-	Memory Memory       // tracks the bytes charged to Account
-	Meter  Meter        // records command counts and latencies
+	Memory Memory // tracks the bytes charged to Account
+	Meter  Meter  // records command counts and latencies
 }
 
 // Status is the part of a session that any goroutine may read. All times are in Unix milliseconds.

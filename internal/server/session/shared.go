@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
@@ -19,6 +18,7 @@ type Shared struct {
 	Process
 	Stats       Stats
 	Connections Connections
+	Reclaimer   Reclaimer
 	Messaging   Messaging
 	Access      Access
 	Admin       Admin
@@ -29,7 +29,6 @@ type Shared struct {
 	DescribeClient     func(*Session) string // returns a CLIENT LIST line
 
 	bufferQueue      bufferQueue
-	repliesWaited    atomic.Bool  // a request has waited for memory since the last reaper pass
 	reserved         atomic.Int64 // the sum of PendingReply.reserved
 	underestimatedAt atomic.Int64 // in Unix milliseconds; see checkEstimate
 }
@@ -45,6 +44,7 @@ func NewShared(o Options, redisVersion string) *Shared {
 	context.AfterFunc(s.Ctx, leaveBudget)
 	s.Stats.init(p, func() bool { return s.Messaging.Bus.Failing() })
 	s.Connections.init(p, &s.Stats)
+	s.Reclaimer = Reclaimer{process: p, connections: &s.Connections}
 	s.Messaging.init(p, &s.Connections)
 	s.Access.init(p, &s.Connections, s.Messaging.Hub, &s.Stats.Counters)
 	s.Admin = Admin{process: p, connections: &s.Connections, access: &s.Access, stats: &s.Stats}
@@ -120,18 +120,12 @@ func (s *Shared) newSession(l Link, from, to netip.AddrPort, traffic *metrics.Co
 	ses := &Session{Shared: s, Link: l, ID: s.Connections.lastID.Add(1), RemoteAddr: from, LocalAddr: to}
 	ses.authorized, ses.revoke = context.WithCancel(context.Background())
 	ses.Login.session = ses
-	ses.Memory.session = ses
+	ses.Memory.init(ses)
 	ses.Meter.session = ses
 	ses.Messages.session = ses
 	ses.FrontEnd = s.NewRESP(ses)
-	ses.Account.Open(s.Buffers)
 	ses.Meter.Counts = &s.Stats.Counters
 	ses.Meter.Traffic = traffic
-	ses.lease = ses.Account.Lease()
-	ses.output = ses.Account.Lease()
-	ses.unsent = ses.Account.Lease()
-	ses.Reply.Lease = &ses.lease
-	ses.Out = resp.NewWriter(2, &ses.output)
 	if s.Engine != nil {
 		ses.Engine = s.Engine.Connect(backendClient{ses})
 		ses.Backend = loadingBackend{shared: s}
@@ -151,7 +145,7 @@ type compileBudget struct{ srv *Shared }
 func (b compileBudget) Take(n int) error {
 	var account budget.Account
 	account.Open(b.srv.Buffers)
-	return b.srv.TakeBuffers(&account, n)
+	return b.srv.Reclaimer.Take(&account, n)
 }
 
 func (b compileBudget) TakeSpare(int) bool { return false }
