@@ -19,7 +19,8 @@ import (
 //
 // A stream stores its consumer groups and other metadata, called its Side, in the same collection
 // as its entries. The methods use resolve, owner and indexRange to address only one of the two
-// parts. For all other kinds, these helpers refer to the whole collection (see stream.go).
+// parts. For all other kinds, these helpers refer to the whole collection (see stream.go). Get and
+// Set use the Side's own cursor for its records, so that adding an entry does not move it.
 
 // splice replaces the elements in the range [from, to) of a packed value with e.
 func (c *Collection) splice(from, to int, e ...[]byte) {
@@ -140,10 +141,10 @@ func (c *Collection) Get(key []byte) (e Element, ok bool) {
 		return Element{Key: key, Score: scoreOf(score)}, true
 	}
 	x := owner.main.order.targetOf(key, 0)
-	if !owner.main.find(&x, &owner.p, false) {
+	if !owner.main.find(&x, &c.p, false) {
 		return Element{}, false
 	}
-	return decodeElement(owner.kind, owner.plain(owner.main.elem(&owner.p))), true
+	return decodeElement(owner.kind, owner.plain(owner.main.elem(&c.p))), true
 }
 
 // SetReader speeds up repeated lookups in a set, which must not be modified while the reader is in
@@ -182,12 +183,12 @@ func (c *Collection) findPacked(key []byte) (i int, ok bool) {
 // existing member does not count as a modification.
 func (c *Collection) Set(key, value []byte) (created bool) {
 	owner, key := c.resolve(key)
-	return owner.add(key, owner.encodeElement(key, value, 0))
+	return owner.add(key, owner.encodeElement(key, value, 0), &c.p)
 }
 
 // add inserts the encoded element e, or replaces the element that has the same key. It converts a
-// packed value to a tree if e does not fit.
-func (c *Collection) add(key, e []byte) (created bool) {
+// packed value to a tree if e does not fit. p is the cursor to use.
+func (c *Collection) add(key, e []byte, p *path) (created bool) {
 	if !c.large {
 		i, ok := c.findPacked(key)
 		if ok && c.kind == KindSet {
@@ -207,20 +208,20 @@ func (c *Collection) add(key, e []byte) (created bool) {
 		c.grow()
 	}
 	x := c.main.order.targetOf(key, 0)
-	ok := c.main.find(&x, &c.p, true)
+	ok := c.main.find(&x, p, true)
 	if ok && c.kind == KindSet {
 		return false
 	}
 	c.takeTrees()
 	if ok {
 		if c.members.root != 0 {
-			c.removeTime(key, expiryOf(c.main.elem(&c.p)))
+			c.removeTime(key, expiryOf(c.main.elem(p)))
 		}
-		c.subtractSavings()
+		c.subtractSavings(p)
 		// The low byte of the key's hash is the element's tag in the leaf (see leaf.go).
-		c.main.replace(&c.p, c.stored(e), uint8(x.key))
+		c.main.replace(p, c.stored(e), uint8(x.key))
 	} else {
-		c.main.insert(&c.p, c.stored(e), uint8(x.key))
+		c.main.insert(p, c.stored(e), uint8(x.key))
 	}
 	c.addToIndex(e)
 	return !ok
@@ -248,7 +249,7 @@ func (c *Collection) Delete(key []byte) bool {
 	if owner.members.root != 0 {
 		owner.removeTime(key, expiryOf(owner.main.elem(&owner.p)))
 	}
-	owner.subtractSavings()
+	owner.subtractSavings(&owner.p)
 	owner.main.remove(&owner.p)
 	return true
 }
@@ -283,7 +284,7 @@ func (c *Collection) Replace(i int, value []byte) {
 	}
 	c.takeTrees()
 	c.main.seek(i, &c.p)
-	c.subtractSavings()
+	c.subtractSavings(&c.p)
 	c.main.replace(&c.p, c.stored(e), 0)
 }
 

@@ -188,9 +188,13 @@ func (c *Collection) coder() *coder {
 // if worthwhile. It counts the savings immediately, so the caller must insert the result into the
 // tree.
 func (c *Collection) stored(e []byte) []byte {
-	if !c.compresses() {
-		return e
+	if c.compresses() {
+		e = c.compress(e)
 	}
+	return e
+}
+
+func (c *Collection) compress(e []byte) []byte {
 	stored := c.storedForm(e)
 	c.saved += int64(len(e) - len(stored))
 	return stored
@@ -261,10 +265,10 @@ func (c *Collection) savedBy(e []byte) int {
 	return 0
 }
 
-// subtractSavings subtracts the compression savings of the element at c.p, which is about to be
+// subtractSavings subtracts the compression savings of the element at p, which is about to be
 // removed or replaced.
-func (c *Collection) subtractSavings() {
+func (c *Collection) subtractSavings(p *path) {
 	if c.compresses() {
-		c.saved -= int64(c.savedBy(c.main.elem(&c.p)))
+		c.saved -= int64(c.savedBy(c.main.elem(p)))
 	}
 }

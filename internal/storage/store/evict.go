@@ -99,11 +99,10 @@ func (b block) age(now uint32) int { return int((uint8(now) - b.generation()) & 
 // Maintain. The contents of a small cache can be replaced within milliseconds, while the goroutine
 // that calls Maintain is still waiting to be scheduled. All of the cache's entries would then have
 // the same age.
-func (m *Memory) GenerationLate() bool {
+func (m *Memory) GenerationLate() bool { return m.counting.Load() && m.generationLate() }
+
+func (m *Memory) generationLate() bool {
 	const maxSmallGeneration = 16 << 10 // entries; NextGeneration takes less than 1 ms at this size
-	if !m.counting.Load() {
-		return false
-	}
 	size := m.generationSize.Load()
 	turnedOver := m.turnedOver()
 	if turnedOver {

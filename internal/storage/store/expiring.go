@@ -38,7 +38,7 @@ func (c *Collection) SetExpiry(field []byte, at int64) bool {
 	}
 	c.recordFieldExpiry(at)
 	if !c.large || e.ExpireAt == 0 || at == 0 {
-		c.add(field, c.encodeElement(field, e.Value, uint64(at)))
+		c.add(field, c.encodeElement(field, e.Value, uint64(at)), &c.p)
 		return true
 	}
 	// The element keeps its length, so overwrite the time instead of copying the value.

@@ -57,7 +57,7 @@ func (c *Collection) Add(e Element) {
 		c.SetScore(e.Key, e.Score)
 	case KindHash, KindStream:
 		c.recordFieldExpiry(e.ExpireAt)
-		c.add(e.Key, c.encode(e))
+		c.add(e.Key, c.encode(e), &c.p)
 	default:
 		c.Set(e.Key, e.Value)
 	}

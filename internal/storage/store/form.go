@@ -18,22 +18,21 @@ type treeRoots struct{ main, count, members uint32 }
 const (
 	maxRootsSize = 30
 	rootsAt      = 8 // offset of the main root
+	membersAt    = 16
 	savedAt      = 20
 )
 
 // readRoots decodes v. The length of v determines which optional fields are present.
 func readRoots(v []byte) (r roots) {
-	r.bytes = int64(le.Uint64(v))
-	if len(v) >= savedAt+8 {
-		r.saved = int64(le.Uint64(v[savedAt:]))
+	required := v[:membersAt]
+	r.bytes = rootsBytes(required)
+	r.main = le.Uint32(required[rootsAt:])
+	r.count = le.Uint32(required[rootsAt+4:])
+	if len(v) >= savedAt {
+		r.members = le.Uint32(v[membersAt:])
 	}
+	r.saved = rootsSaved(v)
 	r.far = farOf(v)
-	v = v[rootsAt:]
-	r.main = le.Uint32(v)
-	r.count = le.Uint32(v[4:])
-	if len(v) >= 12 {
-		r.members = le.Uint32(v[8:])
-	}
 	return r
 }
 
@@ -46,22 +45,25 @@ func farOf(v []byte) uint16 {
 	return le.Uint16(v[len(v)-2:])
 }
 
-// append appends the encoding of r to dst, omitting the optional fields that are not needed.
-func (r *roots) append(dst []byte, kind uint8) []byte {
-	dst = le.AppendUint64(dst, uint64(r.bytes))
-	dst = le.AppendUint32(dst, r.main)
-	dst = le.AppendUint32(dst, r.count)
-	// saved has a fixed offset, so the members root must be present whenever saved is.
-	if kind == KindSorted || r.members != 0 || r.saved != 0 {
-		dst = le.AppendUint32(dst, r.members)
-	}
-	if r.saved != 0 {
-		dst = le.AppendUint64(dst, uint64(r.saved))
+// encode returns the encoding of r, which it builds in dst. It omits the optional fields that are not needed.
+func (r *roots) encode(dst *[maxRootsSize]byte, kind uint8) []byte {
+	le.PutUint64(dst[:], uint64(r.bytes))
+	le.PutUint32(dst[rootsAt:], r.main)
+	le.PutUint32(dst[rootsAt+4:], r.count)
+	le.PutUint32(dst[membersAt:], r.members)
+	le.PutUint64(dst[savedAt:], uint64(r.saved))
+	size := membersAt
+	switch {
+	case r.saved != 0: // saved has a fixed offset, so the members root must be present too
+		size = savedAt + 8
+	case kind == KindSorted || r.members != 0:
+		size = savedAt
 	}
 	if r.far != 0 {
-		dst = le.AppendUint16(dst, r.far)
+		le.PutUint16(dst[size:], r.far)
+		size += 2
 	}
-	return dst
+	return dst[:size]
 }
 
 // treeBytes returns the size of the trees that belong to a value about to be stored, or zero if the
@@ -75,6 +77,14 @@ func treeBytes(value []byte, m *Meta) int64 {
 
 // rootsBytes returns readRoots(v).bytes.
 func rootsBytes(v []byte) int64 { return int64(le.Uint64(v)) }
+
+// rootsSaved returns readRoots(v).saved.
+func rootsSaved(v []byte) int64 {
+	if len(v) < savedAt+8 {
+		return 0
+	}
+	return int64(le.Uint64(v[savedAt:]))
+}
 
 // holdsNoTrees reports whether the encoded roots v refer neither to a tree nor to another table's
 // node heap. That is their state after Collection.takeTrees, which clears all roots together.
@@ -129,12 +139,10 @@ func (c *Collection) insertNew(e []byte) {
 	}
 }
 
-// pack converts the collection from trees to a packed value if it is small enough.
+// pack converts the collection from trees to a packed value if it is small enough. It must have at
+// most maxRepackCount elements.
 func (c *Collection) pack() {
 	n := int(c.main.count)
-	if n > maxRepackCount {
-		return
-	}
 	size := 0
 	var w walk
 	for i := range n {

@@ -64,7 +64,7 @@ func (b block) accessed() AccessTime { return AccessTime(b.u32(b.accessedAt())) 
 // setAccessed updates the entry's access time. It skips the store if the time is unchanged, so that
 // readers of a hot key do not keep invalidating each other's copy of the cache line.
 func (b block) setAccessed(now AccessTime) {
-	if field := b.bytes(b.accessedAt(), accessedBytes); le.Uint32(field) != uint32(now) {
-		le.PutUint32(field, uint32(now))
+	if at := b.accessedAt(); b.u32(at) != uint32(now) {
+		le.PutUint32(b.bytes(at, accessedBytes), uint32(now))
 	}
 }

@@ -31,6 +31,11 @@ func (n node) setLevel(l int)           { *(*uint8)(n.ptr(7)) = uint8(l) }
 func (n node) ptr(i int) unsafe.Pointer { return unsafe.Add(n.p, i) }
 func (n node) at(i, l int) []byte       { return unsafe.Slice((*byte)(n.ptr(i)), l) }
 
+// u16 and u64 return a field at offset i, which need not be aligned. They are cheaper than at, which
+// has to check the length.
+func (n node) u16(i int) []byte { return (*[2]byte)(n.ptr(i))[:] }
+func (n node) u64(i int) []byte { return (*[8]byte)(n.ptr(i))[:] }
+
 // init initializes n as an empty leaf with one reference. Setting a nonzero level afterward turns
 // it into an inner node.
 func (n node) init(class uint8) {
@@ -51,12 +56,15 @@ func (n node) poison() {
 
 // blockBytes returns the size of the node's block. It returns 0 for a block in a dedicated mapping,
 // which is never modified in place.
-func (n node) blockBytes() int {
-	if c := n.class(); c != classBig {
-		return int(classSize(c))
+func (n node) blockBytes() int { return int(blockSizes[n.class()]) }
+
+// blockSizes caches classSize, and is 0 for classBig. It is never modified.
+var blockSizes = func() (sizes [classBig + 1]uint32) {
+	for c := range uint8(classes) {
+		sizes[c] = uint32(classSize(c))
 	}
-	return 0
-}
+	return sizes
+}()
 
 // child is an inner node's record of one of its children.
 type child struct {

@@ -253,6 +253,7 @@ func (s *shard) moveNodes(ref uint32, index *int) (more bool) {
 		total += int(t.count)
 	}
 	// Write the roots back into the entry, since they may have moved.
-	r.append(v[:0], b.kind())
+	var scratch [maxRootsSize]byte
+	copy(v, r.encode(&scratch, b.kind()))
 	return *index < total
 }

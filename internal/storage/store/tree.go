@@ -57,6 +57,7 @@ type path struct {
 	lo, hi uint64 // the interval of sort numbers that the leaf covers
 
 	searches [2]searchHint // see lastSearch
+	sought   uint64        // sort number of the last target of find; see retrace
 }
 
 // A searchHint is the position at which a search of an ordered leaf ended. The leaf may have changed
@@ -88,8 +89,37 @@ func (p *path) add(ref uint32, i int) {
 // find searches for the target and reports whether it exists. If it does, p points to it. If it
 // does not and forInsert is true, p points to the position where it would be inserted.
 func (t *tree) find(x *target, p *path, forInsert bool) bool {
+	if t.order == byKey && x.key == p.sought && t.retrace(x, p) {
+		return true
+	}
+	p.sought = x.key
 	t.descend(x, p)
 	return t.findInLeaf(x, p, forInsert)
+}
+
+// retrace reports whether the positions that p recorded in an earlier search still lead to the
+// target. If they do, p points to it. For example, every XADD reads and then updates the same record
+// of counters. p may be stale or belong to another tree, so retrace uses none of its references.
+func (t *tree) retrace(x *target, p *path) bool {
+	ref := t.root
+	if ref == 0 || t.nodes.node(ref).level() != p.depth {
+		return false
+	}
+	for d := range p.inner[:p.depth] {
+		s := &p.inner[d]
+		n := t.nodes.node(ref)
+		if int(s.i) >= n.len() {
+			return false
+		}
+		s.ref = ref
+		ref = n.child(int(s.i))
+	}
+	p.leaf = ref
+	if p.pos >= t.nodes.node(ref).len() {
+		return false
+	}
+	key, _ := cutKey(t.elem(p))
+	return string(key) == string(x.rest)
 }
 
 // descend sets p to the leaf that covers the target, and starts prefetching that leaf.
@@ -100,24 +130,36 @@ func (t *tree) descend(x *target, p *path) {
 	if t.root == 0 {
 		return
 	}
-	p.lo = 0
-	p.hi = ^uint64(0)
-	n := t.nodes.node(p.leaf)
+	ref := t.root
+	n := t.nodes.node(ref)
+	lo, hi := uint64(0), ^uint64(0)
 	// Count the levels instead of inspecting each node, to avoid touching the leaf before it has
 	// been prefetched.
-	for range n.level() {
-		i := t.childFor(n, x, p)
-		l := n.len()
+	p.depth = n.level()
+	for d := range p.inner[:p.depth] {
+		children := n.children()[:n.len()]
+		var i int
+		if t.order.hashed() {
+			i = childNear(children, x.key, estimateIndex(x.key, lo, hi, len(children)))
+		} else {
+			i = lastUpTo(children, x.key)
+		}
+		if i > 0 && children[i].key == x.key {
+			i = t.childAmongEquals(n, i, x)
+		}
 		if i > 0 {
-			p.lo = n.children()[i].key
+			lo = children[i].key
 		}
-		if i+1 < l {
-			p.hi = n.children()[i+1].key
+		if i+1 < len(children) {
+			hi = children[i+1].key
 		}
-		p.add(p.leaf, i)
-		p.leaf = n.child(i)
-		n = t.nodes.node(p.leaf)
+		p.inner[d] = step{ref, int32(i)}
+		ref = children[i].ref
+		n = t.nodes.node(ref)
 	}
+	p.leaf = ref
+	p.lo = lo
+	p.hi = hi
 	if t.order.hashed() {
 		prefetch.Lines(n.p, 3)
 	} else if p.leaf != p.lastSearch(x).leaf {
@@ -162,44 +204,25 @@ func (t *tree) findInLeaf(x *target, p *path, forInsert bool) (found bool) {
 	return false
 }
 
-// childFor returns the index of the child of n whose subtree covers the target.
-func (t *tree) childFor(n node, x *target, p *path) (i int) {
-	children := n.children()
-	l := n.len()
-	if t.order.hashed() {
-		i = n.childNear(x.key, p.lo, p.hi)
-	} else {
-		i = lastUpTo(children, l, x.key)
-	}
-	if i > 0 && children[i].key == x.key {
-		return t.childAmongEquals(n, i, x)
-	}
-	return i
-}
-
-// childNear is like lastUpTo for an inner node whose keys are uniformly distributed between lo and
-// hi. It starts from an interpolated guess.
-func (n node) childNear(key, lo, hi uint64) int {
-	children := n.children()
-	l := n.len()
-	i := estimateIndex(key, lo, hi, l)
+// childNear is like lastUpTo, but scans from the index i, which should be close to the result.
+func childNear(children []child, key uint64, i int) int {
 	for i > 0 && children[i].key > key {
 		i--
 	}
-	for i+1 < l && children[i+1].key <= key {
+	for i+1 < len(children) && children[i+1].key <= key {
 		i++
 	}
 	return i
 }
 
-// lastUpTo returns the index of the last of the l children whose key is at most key, or 0 if there
-// is none.
-func lastUpTo(children *[1 << 12]child, l int, key uint64) int {
+// lastUpTo returns the index of the last child whose key is at most key, or 0 if there is none.
+func lastUpTo(children []child, key uint64) int {
+	l := len(children)
 	lo, hi := 1, l
 	if l > 2 && children[l-2].key <= key { // fast path for appending to a stream
 		lo = l - 1
 	} else if l > 32 {
-		lo, hi = narrow(children, l, key)
+		lo, hi = narrow(children, key)
 	}
 	for lo < hi {
 		mid := int(uint(lo+hi) >> 1)
@@ -215,7 +238,8 @@ func lastUpTo(children *[1 << 12]child, l int, key uint64) int {
 // narrow reduces the range for the binary search in lastUpTo. It samples about 16 evenly spaced
 // keys, prefetching them together so that their cache misses overlap, and returns the interval
 // between the two samples that surround key.
-func narrow(children *[1 << 12]child, l int, key uint64) (lo, hi int) {
+func narrow(children []child, key uint64) (lo, hi int) {
+	l := len(children)
 	width := (l + 15) / 16
 	for i := width; i < l; i += width {
 		prefetch.Line(unsafe.Pointer(&children[i]))

@@ -9,6 +9,13 @@ import "github.com/prakashpandey/vegadb/internal/base/prefetch"
 
 // own makes all nodes on a path safe to modify, by copying the shared ones from the root down.
 func (t *tree) own(p *path) {
+	shared := t.nodes.shared(p.leaf)
+	for _, s := range p.inner[:p.depth] {
+		shared = shared || t.nodes.shared(s.ref)
+	}
+	if !shared && t.log == nil {
+		return
+	}
 	t.ownInner(p)
 	if !t.log.mayChange(t.nodes, p.leaf) {
 		old := t.nodes.node(p.leaf)

@@ -25,6 +25,7 @@ const minPrefetchElements = 32 << 10
 type descent struct {
 	current      node
 	hash, lo, hi uint64 // the element's hash, and the range of hashes below the node
+	guess        int    // estimated position among the node's children
 }
 
 // PrefetchElements prefetches the memory needed to look up the given fields or members in the
@@ -78,8 +79,8 @@ func (h *nodeHeap) prefetchElements(r roots, o order, elements [][]byte, step in
 			// Prefetch three cache lines of child records, starting one line (four records) before
 			// the estimated position.
 			d := &searches[i]
-			first := max(estimateIndex(d.hash, d.lo, d.hi, d.current.len())-4, 0)
-			prefetch.Lines(unsafe.Pointer(&d.current.children()[first]), 3)
+			d.guess = estimateIndex(d.hash, d.lo, d.hi, d.current.len())
+			prefetch.Lines(unsafe.Pointer(&d.current.children()[max(d.guess-4, 0)]), 3)
 		}
 		for i := range searches {
 			searches[i].down(h)
@@ -106,12 +107,12 @@ func (d *descent) inLeaf(o order) {
 
 // down moves to the child that probably contains the element, and prefetches that child.
 func (d *descent) down(nodes *nodeHeap) {
-	kids := d.current.children()
-	i := d.current.childNear(d.hash, d.lo, d.hi)
+	kids := d.current.children()[:d.current.len()]
+	i := childNear(kids, d.hash, d.guess)
 	if i > 0 {
 		d.lo = kids[i].key
 	}
-	if i+1 < d.current.len() {
+	if i+1 < len(kids) {
 		d.hi = kids[i+1].key
 	}
 	lines := 1
