@@ -38,8 +38,10 @@ func parseListEnd(word []byte) (end listEnd, err *resp.Error) {
 
 // push adds an element at this end of the list.
 func (end listEnd) push(list *store.Collection, value []byte) {
-	// The empty range at this end is the insertion point, either 0 or list.Len().
-	at, _ := end.positions(list, 0)
+	at := 0
+	if end == right {
+		at = list.Len()
+	}
 	list.Insert(at, value)
 }
 
@@ -48,7 +50,8 @@ func (end listEnd) positions(list *store.Collection, n int) (from, to int) {
 	if end == left {
 		return 0, n
 	}
-	return list.Len() - n, list.Len()
+	to = list.Len()
+	return to - n, to
 }
 
 // pop removes n elements from this end of the list and writes them to the reply, starting with the
