@@ -225,7 +225,7 @@ func (c *Call) run(keepReply bool) {
 		c.beginReply(keepReply)
 	}
 	switch {
-	case !c.MayWork(0): // earlier commands in the entry have exhausted the limit
+	case !c.within(c.used.Work, c.Limits.Work, ErrWorkLimit): // earlier commands have exhausted the limit
 	case c.index == 0:
 		c.doRead()
 	default:

@@ -35,8 +35,8 @@ func (s *Spec) Validate(args [][]byte, maxValue int64) error {
 	}
 	// An argument of at most this length is valid as either a key or a value.
 	alwaysAllowed := int(min(maxValue, wire.MaxKeyBytes))
-	for i, arg := range args {
-		if len(arg) <= alwaysAllowed {
+	for i := range args {
+		if len(args[i]) <= alwaysAllowed {
 			continue
 		}
 		if err := s.checkLong(args, i, maxValue); err != nil {

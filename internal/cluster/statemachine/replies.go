@@ -198,8 +198,10 @@ func (s *Sessions) largestShare(ses *session, own int64) int64 {
 // is not new. A false result is temporary, since later entries may free up space.
 func (g *Group) CanStoreReply(id command.Session, bytes int, node command.ReplyBudget) bool {
 	s := g.sessions
-	s.node = node // the next entry overwrites this
-	id.After = 0  // the predecessor may be in the same entry
+	// The other replicas do not know this budget, so the next entry must not see it.
+	defer func(applied command.ReplyBudget) { s.node = applied }(s.node)
+	s.node = node
+	id.After = 0 // the predecessor may be in the same entry
 	if _, isNew := s.lookup(id, g.appliedTime); !isNew {
 		return true
 	}
@@ -247,6 +249,10 @@ func (s *Sessions) replyStatus(id command.Session, count int, bytes int64) wire.
 	return wire.OK
 }
 
+// inUse reports whether the group has ever applied an entry with a session or a reply budget. Until
+// it has, tick has nothing to do for other entries.
+func (s *Sessions) inUse() bool { return s.maxValue != 0 }
+
 // tick updates the limits from an entry and performs any cleanup that is due. It is called before
 // each entry that carries data, with the entry's log time.
 func (s *Sessions) tick(entry []byte, term uint64, timestamp int64) {
@@ -259,7 +265,7 @@ func (s *Sessions) tick(entry []byte, term uint64, timestamp int64) {
 			s.maxValue = limit
 		}
 	}
-	if s.maxValue == 0 {
+	if !s.inUse() {
 		return
 	}
 	// Restart the protection period in a new term, and also when a wrong clock has moved the log
