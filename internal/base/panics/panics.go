@@ -11,13 +11,17 @@ import (
 
 // Catch stops a panic, if there is one, and calls handle with a description that includes the stack.
 // It must be deferred directly. Unless there is a panic, it does not allocate.
-func Catch(handle func(cause error)) {
-	if value := recover(); value != nil {
+func Catch(handle func(cause error)) { Report(recover(), handle) }
+
+// Report is like Catch, for a deferred function that calls recover itself and passes its result. A
+// hot path uses it to skip recover when it has returned normally.
+func Report(value any, handle func(cause error)) {
+	if value != nil {
 		handle(describe(value))
 	}
 }
 
-// describe must be called by Catch while the stack still contains the functions that panicked.
+// describe must be called by Report while the stack still contains the functions that panicked.
 func describe(value any) error {
 	var text strings.Builder
 	// Builds with assertions hold only test data, and an assertion is useless without its message.
@@ -27,7 +31,7 @@ func describe(value any) error {
 	} else {
 		fmt.Fprintf(&text, "panic with a value of type %T", value)
 	}
-	const ownFrames = 3 // runtime.Callers, describe and Catch
+	const ownFrames = 4 // runtime.Callers, describe, Report and the deferred function
 	callers := make([]uintptr, 64)
 	frames := runtime.CallersFrames(callers[:runtime.Callers(ownFrames, callers)])
 	for more := true; more; {

@@ -26,7 +26,9 @@ func (w standaloneWriter) SubmitPart(now int64, part *Part) (pos uint64, err err
 	p := part.Partition
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	w.evaluateGuard(part)
+	if part.Guard != nil {
+		w.evaluateGuard(part)
+	}
 	err = w.admit(part)
 	if err == nil && p.needsTimeline() {
 		err = w.beginTimeline(part)
@@ -52,7 +54,9 @@ func (w standaloneWriter) SubmitAll(now int64, parts []Part) (pos uint64, err er
 		invariants.Check(i == 0 || parts[i-1].Partition.Number < parts[i].Partition.Number,
 			"parts must be sorted by partition number")
 		parts[i].Partition.mu.Lock()
-		w.evaluateGuard(&parts[i])
+		if parts[i].Guard != nil {
+			w.evaluateGuard(&parts[i])
+		}
 		now = parts[i].Partition.writeTime(now)
 	}
 	defer func() {
@@ -70,7 +74,7 @@ func (w standaloneWriter) SubmitAll(now int64, parts []Part) (pos uint64, err er
 // evaluateGuard makes the checks of part fail if its guard does not hold. The partition must be
 // locked, so that no other write can come between the guard and the entry.
 func (w standaloneWriter) evaluateGuard(part *Part) {
-	if part.Guard != nil && !part.Guard.Holds() {
+	if !part.Guard.Holds() {
 		w.Commands.FailChecks(part.Entry)
 	}
 }
@@ -241,11 +245,17 @@ func (p *Partition) prepare(now int64, entry []byte) {
 // it. p.mu must be held. An error has already been reported as fatal, and the write must not be
 // acknowledged.
 func (p *Partition) applyPrepared(part *Part) error {
-	defer panics.Catch(func(cause error) { p.reportPanic(p.rec.Index, part.Entry, cause) })
+	returned := false
+	defer func() {
+		if !returned {
+			panics.Report(recover(), func(cause error) { p.reportPanic(p.rec.Index, part.Entry, cause) })
+		}
+	}()
 	entry := part.Entry
 	p.group.Accept(entry)
 	p.group.SetSource(part.Source)
 	err := p.applyAndRecord(p.rec.Index, p.group.Term(), entry, part.Sink)
+	returned = true
 	p.group.SetSource(nil)
 	if err != nil {
 		// This node encoded the entry itself, so a failure suggests that its memory is corrupt.
