@@ -33,6 +33,14 @@ type shortcut struct {
 	maxValue int64
 }
 
+// init prepares s on first use, and again whenever the max-value-bytes setting has changed.
+func (s *shortcut) init(maxValue int64) {
+	command.SetValueLimit(command.Begin(s.header[:0]), maxValue)
+	s.maxValue = maxValue
+	s.part[0].Sink = &s.sink
+	s.part[0].Source = &s.source
+}
+
 // WriteOneKey is like Write, but handles only a RESP command with a single key, from a client that
 // does not use client-side caching. The reply is always complete when it returns, but must not be
 // sent until the log has been written up to out.Position.
@@ -42,17 +50,13 @@ func (writer *Writer) WriteOneKey(r *request.Request, route *dataset.Route, out 
 	s := &writer.shortcut
 	spec := cmd.Spec
 	part := &s.part[0]
-	// Rebuild the cached header on first use, and whenever the setting has changed.
 	if maxValue := data.MaxValueBytes(); maxValue != s.maxValue {
-		command.SetValueLimit(command.Begin(s.header[:0]), maxValue)
-		s.maxValue = maxValue
-		part.Sink = &s.sink
-		part.Source = &s.source
+		s.init(maxValue)
 	}
-	part.Entry = buffers.Grow(part.Entry, encodedSize(cmd.Args))
-	entry, err := spec.Encode(append(part.Entry, s.header[:]...), cmd.Args, r.Now)
+	buffer := buffers.Grow(part.Entry, encodedSize(cmd.Args))
+	entry, err := spec.Encode(append(buffer, s.header[:]...), cmd.Args, r.Now)
 	if err != nil {
-		part.Entry = buffers.Reset(part.Entry, buffers.Small)
+		part.Entry = buffers.Reset(buffer, buffers.Small)
 		out.Err = err
 		return
 	}
@@ -62,14 +66,13 @@ func (writer *Writer) WriteOneKey(r *request.Request, route *dataset.Route, out 
 	// resource limits.
 	if spec.Do != nil {
 		command.SetProto(entry, out.W.Proto)
-		entry = dataset.AddSeed(entry, command.HeaderBytes, spec)
+		if spec.UsesRandom {
+			entry = dataset.AddSeed(entry, command.HeaderBytes, spec)
+		}
 		if spec.NeedsLimits(cmd.Args) {
 			entry = command.AppendLimits(entry, data.WriteLimits())
 		}
 	}
-	// Commit applies the entry before it returns, and the sink writes the reply directly to out.
-	s.sink.oneKeySpec = spec
-	s.sink.out = out.W
 
 	// Find the key's partition. The hint caches it if the key has already been hashed for
 	// prefetching.
@@ -81,12 +84,16 @@ func (writer *Writer) WriteOneKey(r *request.Request, route *dataset.Route, out 
 	part.Entry = entry
 	s.source.Spec = spec
 	s.source.Args = cmd.Args
+	// Commit applies the entry before it returns, and the sink writes the reply directly to out.
+	s.sink.oneKeySpec = spec
+	s.sink.out = out.W
 	s.source.Hash = cmd.Hint.Hash
 	s.source.Hashed = cmd.Hint.Valid
-	out.Position, out.Err = data.Commit(&dataset.Submission{Now: r.Now, Parts: s.part[:]})
-	if errors.Is(out.Err, memory.ErrLimit) {
+	out.Position, err = data.Commit(&dataset.Submission{Now: r.Now, Parts: s.part[:]})
+	part.Entry = buffers.Reset(entry, buffers.Small)
+	s.source.Args = nil // do not retain the client's input
+	out.Err = err
+	if err != nil && errors.Is(err, memory.ErrLimit) {
 		data.Limiter.Rejected.Add(1)
 	}
-	s.source.Args = nil // do not retain the client's input
-	part.Entry = buffers.Reset(entry, buffers.Small)
 }

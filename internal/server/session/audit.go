@@ -23,8 +23,12 @@ const AuditBytes = 256
 // that have passed the permission check.
 func (l *Login) Audit(spec *command.Spec, args [][]byte) {
 	if spec.Access == command.AccessAdmin {
-		l.AuditOperation(spec.FullName(), subjectOf(spec, args))
+		l.auditCommand(spec, args)
 	}
+}
+
+func (l *Login) auditCommand(spec *command.Spec, args [][]byte) {
+	l.AuditOperation(spec.FullName(), subjectOf(spec, args))
 }
 
 // AuditOperation writes an audit line for an operation, unless another node forwarded the operation
