@@ -41,9 +41,7 @@ func TestStream_AppendsProduceFullLeaves(t *testing.T) {
 // tree.retrace). Those positions go stale when the tree changes, and when the handle is reused for
 // another stream, which must never lead to the wrong record.
 func TestStream_RepeatedRecordIsFoundWhileTheTreeChanges(t *testing.T) {
-	defer func(leaf, children int) { maxLeafSize, maxChildren = leaf, children }(maxLeafSize, maxChildren)
-	maxLeafSize = 160
-	maxChildren = 8
+	smallNodes(t)
 	table := New(Options{Stripes: 1})
 	defer table.Close()
 	rng := rand.New(rand.NewPCG(1, 2))
