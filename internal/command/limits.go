@@ -43,7 +43,7 @@ type Usage struct {
 var (
 	// ErrReplyLimit is returned for a reply that exceeds Limits.Reply.
 	ErrReplyLimit = resp.Err("the values exceed output-limit: request fewer keys at once")
-	// ErrBufferLimit is returned for a command that exceeds Limits.Scratch or exhausts its Account.
+	// ErrBufferLimit is returned for a command that exceeds Limits.Scratch.
 	ErrBufferLimit = resp.NewError("OOM",
 		"the command needs more memory than buffer-limit or the container has left: use fewer elements at once")
 	// ErrGrowthLimit is returned for a command that exceeds Limits.Growth.
@@ -54,6 +54,11 @@ var (
 	ErrWorkLimit = resp.Err(
 		"the request visits more elements than work-limit allows: divide it into smaller ones")
 )
+
+// ErrMemoryShort rejects a read whose Call.Lease has been refused memory. Unlike the errors above, it
+// describes a passing state of one node, so it cannot occur while a log entry is applied. The caller
+// discards the reply, waits for the memory, and runs the request again.
+var ErrMemoryShort = resp.NewError("TRYAGAIN", "the command was not executed because memory is short")
 
 // These constants convert bytes and elements into the units of Limits. They affect the outcome of
 // log entries, so changing any of them requires a new version of the peer protocol.
@@ -67,7 +72,7 @@ const (
 	scannedBytesPerStep = 1 << 10 // see ScanSteps
 )
 
-// freeScratch is the amount of scratch memory that a command may use before its Account is charged.
+// freeScratch is the amount of scratch memory that a command may use before its Lease is charged.
 const freeScratch = 64 << 10
 
 // StepsOf returns the number of steps needed to visit or look up an element of n bytes.
@@ -137,11 +142,11 @@ func (c *Call) MayBorrow(bytes int) bool {
 	if !c.within(c.scratch-c.spareGrowth(), c.Limits.Scratch, ErrBufferLimit) {
 		return false
 	}
-	if c.Account == nil || c.scratch <= c.borrowed+freeScratch {
+	if c.Lease == nil || c.scratch <= c.borrowed+freeScratch {
 		return true
 	}
-	if !c.Account.Take(int(c.scratch - c.borrowed)) {
-		c.rejection = ErrBufferLimit
+	if !c.Lease.Grow(int(c.scratch - c.borrowed)) {
+		c.rejection = ErrMemoryShort
 		return false
 	}
 	c.borrowed = c.scratch
@@ -247,11 +252,11 @@ func (c *Call) run(keepReply bool) {
 	c.W.Error(c.rejection)
 }
 
-// releaseScratch returns the command's scratch memory to its Account. It must be called once, after
+// releaseScratch returns the command's scratch memory to its Lease. It must be called once, after
 // the command or its Wait.Ready function has returned.
 func (c *Call) releaseScratch() {
 	if c.borrowed > 0 {
-		c.Account.Give(int(c.borrowed))
+		c.Lease.Shrink(int(c.borrowed))
 	}
 }
 
@@ -259,7 +264,7 @@ func (c *Call) releaseScratch() {
 // read, which can be abandoned at any point; a write uses MayReply instead. If keep is false, the
 // limit is zero, so the reply is discarded.
 func (c *Call) beginReply(keep bool) {
-	c.replyLimit = resp.Limit{Account: c.Account}
+	c.replyLimit = resp.Limit{}
 	switch {
 	case !keep:
 	case c.Limits.Reply == 0:
@@ -283,7 +288,7 @@ func (c *Call) endReply(keep bool) {
 	case size > c.replyLimit.Bytes:
 		c.rejection = ErrReplyLimit
 	default:
-		c.rejection = ErrBufferLimit
+		c.rejection = ErrMemoryShort
 	}
 }
 

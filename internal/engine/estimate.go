@@ -1,76 +1,100 @@
 package engine
 
 import (
-	"strconv"
+	"math"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// maxEstimatedKeys is the maximum number of keys that EstimateReply looks up.
-const maxEstimatedKeys = 16
+// This file obtains the memory for the reply to a direct write, such as LPOP. The reply exists only
+// once the write has been applied, and can then be neither discarded nor produced again. The write
+// therefore reserves an estimate before it enters the log, and overdraws if the estimate was too low.
 
-// EstimateReply implements request.Engine. It estimates the size of the stored values that a write
-// such as LPOP will return, before the write is executed, so that the connection can delay a
-// request whose reply would be large. For example, "LPOP key 10" on a list of 100 elements and 5000
-// bytes is estimated at 500 bytes. The sizes come from this node's replicas, so scripts and keys
-// without a local replica count as zero.
-//
-// The estimate deliberately errs on the low side. An overestimate would needlessly delay a small
-// request, whereas the connection can detect an underestimate.
-func (e *Engine) EstimateReply(r *request.Request) (bytes int) {
-	lookups := 0
-	add := func(key []byte, count int) (more bool) {
-		bytes += e.bytesOfElements(key, count)
-		lookups++
-		return lookups < maxEstimatedKeys
+// measuredElements is the number of elements whose actual sizes an estimate adds up. Any others are
+// assumed to be of average size.
+const measuredElements = 64
+
+// reserveReply reports whether the direct write r may proceed. If not, it sets out.Err to a
+// budget.Short or a *request.LeaseError.
+func (c *conn) reserveReply(r *request.Request, out *request.Reply) bool {
+	if !r.WritesAndReturnsData() {
+		return true
 	}
-	// Ops are the operations of the native binary protocol, and Commands are Redis commands.
+	e := c.engine
+	// A single node builds each reply right away, so it can skip the estimate until replies pile up.
+	if !e.Clustered && r.ReplyLease == 0 && e.Buffers.Leased() <= budget.Prompt {
+		return true
+	}
+	need := min(e.EstimateReply(r), int(e.Live.Current().OutputLimit))
+	// The estimate cannot see the values that earlier commands are about to write. Such requests must
+	// not deepen an overdraft.
+	if (c.pending > 0 || r.Form == request.Transaction) && e.Buffers.Above(100, 0) {
+		need = max(need, budget.Prompt+1)
+	}
+	// A retry must receive its stored reply, whatever the keys hold now.
+	if need <= budget.Prompt || c.wasExecuted(r) {
+		return true
+	}
+	out.Err = r.CheckLease(need)
+	// An estimate that is too high must not keep the write from ever running.
+	if out.Err == nil && !out.Lease.Reserve(min(need, int(e.Buffers.RequestCapacity()/8*3))) {
+		out.Err = out.Lease.Err()
+	}
+	return out.Err == nil
+}
+
+// wasExecuted reports whether r is a retry of a write whose outcome its partition has stored.
+func (c *conn) wasExecuted(r *request.Request) bool {
+	number, _ := r.Locate(c.plan.Slots)
+	if !r.Retryable || number < 0 {
+		return false
+	}
+	id := r.Session
+	id.After = 0
+	_, isNew := c.engine.Set.Writer.Outcome(c.engine.Partitions[number], id)
+	return !isNew
+}
+
+// EstimateReply estimates the size of the stored values that a write will return. For example,
+// "SPOP key 10" on a set of 100 members and 5000 bytes is estimated at 500 bytes. The sizes come from
+// this node's replicas, so scripts and keys without a local replica count as zero.
+func (e *Engine) EstimateReply(r *request.Request) (bytes int) {
 	for i := range r.Ops {
-		if op := &r.Ops[i]; op.ReturnsOld() && !add(op.Key, 1) {
-			return bytes
+		if op := &r.Ops[i]; op.ReturnsOld() {
+			bytes += e.bytesReturned(op.Key, nil)
 		}
 	}
 	for i := range r.Commands {
 		c := &r.Commands[i]
-		// GET appears here when it is part of a transaction.
-		if !c.ReturnsData() && c.Spec.Tag != command.TagGet {
+		spec := c.Spec
+		// A read without the "access" key flag returns only metadata, such as a length.
+		isLookup := spec.Kind == command.KindRead && spec.KeyFlags != "RO"
+		if !isLookup && !c.ReturnsData() {
 			continue
 		}
-		count := requestedCount(c)
 		keys := c.KeyList()
+		if spec.Wait != nil && spec.Wait.ReplyBytes != nil && keys.Len() <= command.KeysPerLock {
+			bytes += e.EstimateDelivery(c, r.Now)
+			continue
+		}
 		for key := range keys.All {
-			if !add(key, count) {
-				return bytes
+			n := e.bytesReturned(key, c)
+			bytes += n
+			if n > 0 && !isLookup { // a pop uses only the first key that has elements
+				break
 			}
 		}
 	}
 	return bytes
 }
 
-// requestedCount returns the number of elements that a command requests. This is the argument after
-// COUNT if there is one, and otherwise the last argument, as in "LPOP key 10".
-func requestedCount(c *request.Command) int {
-	// NeedsLimits is false for a request whose reply cannot be far larger than the request itself
-	// suggests, such as LPOP without a count.
-	if !c.Spec.NeedsLimits(c.Args) {
-		return 1
-	}
-	countArg := c.Args[len(c.Args)-1]
-	for i, arg := range c.Args[:len(c.Args)-1] {
-		if resp.EqualFold(arg, "count") {
-			countArg = c.Args[i+1]
-		}
-	}
-	count, _ := strconv.Atoi(string(countArg))
-	return max(count, 1)
-}
-
-// bytesOfElements returns the size of the value at key if it is a string, or the estimated size of
-// count elements if it is a collection.
-func (e *Engine) bytesOfElements(key []byte, count int) int {
+// bytesReturned estimates how much of the value at key the command c returns. c is nil for a native
+// op, which returns a whole string.
+func (e *Engine) bytesReturned(key []byte, c *request.Command) int {
 	p := e.Partition(key)
 	if !p.IsOpen() {
 		return 0
@@ -82,15 +106,80 @@ func (e *Engine) bytesOfElements(key []byte, count int) int {
 		return 0
 	}
 	if store.IsBlob(entry.Kind) {
-		return int(entry.Bytes())
+		// Of the lookups, only GET and MGET return a whole string.
+		if c == nil || c.Spec.Kind == command.KindWrite || c.Spec.Tag == command.TagGet || !c.Spec.OneKey() {
+			return int(entry.Bytes())
+		}
+		return 0
+	}
+	if c == nil {
+		return 0
 	}
 	var elements store.Collection
 	elements.View(&entry)
-	n := max(elements.Len(), 1)
-	elementBytes := int(entry.Bytes()) / n
-	// A pop removes the first or last element, which may be much smaller than the average.
-	if entry.Kind == store.KindList && elementBytes > request.PromptReplyBytes {
-		elementBytes = min(elementBytes, len(elements.At(0).Value), len(elements.At(n-1).Value))
+	count := min(requestedCount(c, entry.Kind), elements.Len())
+	average := int(entry.Bytes()) / max(elements.Len(), 1)
+	if entry.Bytes() <= budget.Prompt {
+		return count * average
 	}
-	return elementBytes * min(count, n)
+	bytes := 0
+	switch entry.Kind {
+	case store.KindHash:
+		for _, field := range c.Args[2:] {
+			element, _ := elements.Get(field)
+			bytes += len(element.Value)
+		}
+		return bytes
+	case store.KindList, store.KindSorted:
+		measured := min(count, measuredElements)
+		first := 0
+		if popsLast(c) {
+			first = elements.Len() - measured
+		}
+		for i := range measured {
+			bytes += command.ElementBytes(elements.At(first + i))
+		}
+		count -= measured
+	}
+	return bytes + count*average
+}
+
+// popsLast reports whether c takes its elements from the end of a list or sorted set.
+func popsLast(c *request.Command) bool {
+	switch c.Spec.Name {
+	case "rpop", "brpop", "rpoplpush", "brpoplpush", "zpopmax", "bzpopmax":
+		return true
+	}
+	for _, arg := range c.Args[2:] {
+		switch {
+		case resp.EqualFold(arg, "left"):
+			return false
+		case resp.EqualFold(arg, "right"), resp.EqualFold(arg, "max"):
+			return true
+		}
+	}
+	return false
+}
+
+// requestedCount returns the number of elements that c requests from a collection of the given kind.
+// This is the argument after COUNT if there is one, and otherwise the last argument, as in
+// "LPOP key 10".
+func requestedCount(c *request.Command, kind uint8) int {
+	const autoClaimCount = 100
+	for i, arg := range c.Args[:len(c.Args)-1] {
+		if i > 1 && resp.EqualFold(arg, "count") {
+			n, _ := resp.ParseInt(c.Args[i+1])
+			return int(min(max(n, 1), math.MaxInt32))
+		}
+	}
+	switch {
+	case c.Spec.Name == "xautoclaim":
+		return autoClaimCount
+	case kind == store.KindHash, kind == store.KindStream: // the arguments name the elements
+		return max(len(c.Args)-2, 1)
+	case c.Spec.NeedsLimits(c.Args): // false for LPOP without a count, for example
+		n, _ := resp.ParseInt(c.Args[len(c.Args)-1])
+		return int(min(max(n, 1), math.MaxInt32))
+	}
+	return 1
 }

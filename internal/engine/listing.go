@@ -49,7 +49,7 @@ func (c *conn) executeListing(r *request.Request, out *request.Reply) (task, err
 	// do not block other connections, but a task costs more than listing a few keys.
 	prepared := c.engine.preparedWrites(r)
 	if prepared == nil && r.Commands[0].Spec.Tag == command.TagKeys {
-		if err := c.listKeys(r, out, true); !errors.Is(err, request.ErrLongListing) {
+		if err := listNow(r, out, c.listBriefly); !errors.Is(err, request.ErrLongListing) {
 			return nil, err
 		}
 	}
@@ -59,6 +59,11 @@ func (c *conn) executeListing(r *request.Request, out *request.Reply) (task, err
 // list writes the reply for executeListing, without waiting for prepared transactions. It may be
 // called on any goroutine.
 func (c *conn) list(r *request.Request, out *request.Reply) error { return c.listKeys(r, out, false) }
+
+// listBriefly is like list, but gives up on a KEYS that takes long.
+func (c *conn) listBriefly(r *request.Request, out *request.Reply) error {
+	return c.listKeys(r, out, true)
+}
 
 // listKeys implements list. For brief, see request.Lister.Brief.
 func (c *conn) listKeys(r *request.Request, out *request.Reply, brief bool) error {
@@ -88,9 +93,7 @@ func (c *conn) listKeys(r *request.Request, out *request.Reply, brief bool) erro
 		// Any replica of the slot can serve these commands.
 		listing = e.NewListing(true, false)
 	}
-	lister := e.NewLister(listing, r.Caller, c.client)
-	lister.PageMayGrow = func(bytes int) bool { return request.ListingFits(c.client, bytes) }
-	lister.ReservesSteps = true
+	lister := e.NewLister(listing, r.Caller, out.Lease)
 	lister.Brief = brief
 	err := lister.Execute(out.W, *cmd)
 	return dataset.ClientError(err, lister.Args.Slot)
@@ -188,7 +191,7 @@ func (e *Engine) awaitBarriers(partitions []*partition.Partition, level wire.Con
 func (c *conn) afterPrepared(r *request.Request, out *request.Reply, list lister) (task, error) {
 	prepared := c.engine.preparedWrites(r)
 	if prepared == nil && !c.engine.delaysListings() {
-		return nil, list(r, out)
+		return nil, listNow(r, out, list)
 	}
 	return c.engine.listLater(r, prepared, list), nil
 }
@@ -201,12 +204,20 @@ func (e *Engine) delaysListings() bool {
 // A lister writes the reply to a request that lists or counts keys.
 type lister func(*request.Request, *request.Reply) error
 
+// listNow calls list on the connection's goroutine. If the listing is refused memory, the result is
+// a budget.Short.
+func listNow(r *request.Request, out *request.Reply, list lister) error {
+	out.W.Begin(out.Lease)
+	err := list(r, out)
+	return cmp.Or(out.W.End(), err)
+}
+
 // listLater returns a task that waits for the given prepared transactions and then calls list. It
 // copies r, because the task runs after Execute has returned.
 func (e *Engine) listLater(r *request.Request, prepared []partition.PreparedTransaction, list lister) task {
 	saved := new(request.Copy)
 	saved.Set(r)
-	return func(later *request.Reply) error {
+	return e.repeatable(r, func(later *request.Reply) error {
 		if e.delaysListings() {
 			for _, p := range e.Present() {
 				if p.AwaitHolds(e.Ctx, saved.Now) != nil {
@@ -221,32 +232,10 @@ func (e *Engine) listLater(r *request.Request, prepared []partition.PreparedTran
 			}
 			saved.Now = e.Node.Now()
 		}
-		return list(&saved.Request, later)
-	}
-}
-
-// whenReplyFits returns a task that runs list and charges for its reply. If the buffers are too full
-// for the reply, the task discards it, waits for memory and runs list again.
-func (c *conn) whenReplyFits(list task) task {
-	return func(later *request.Reply) error {
-		ctx, cancel := context.WithTimeout(context.Background(), request.MaxBufferWait)
-		defer cancel()
-		for {
-			if err := list(later); err != nil {
-				return err
-			}
-			size := len(later.W.Buf)
-			if size <= later.Charged || request.ListingFits(c.client, size) {
-				c.client.ChargeOutput(&later.Charged, size)
-				return nil
-			}
-			later.W.Buf = nil
-			c.client.ChargeOutput(&later.Charged, 0)
-			if !c.client.AwaitBuffers(ctx, size, &later.Charged) {
-				return request.ErrBuffersFull
-			}
-		}
-	}
+		err := list(&saved.Request, later)
+		prepared = e.preparedWrites(&saved.Request) // in case the listing has to run again
+		return err
+	})
 }
 
 // preparedWrites returns the prepared cross-partition transactions whose writes could affect the

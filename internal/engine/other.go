@@ -20,6 +20,15 @@ import (
 // receives the error instead.
 type task func(later *request.Reply) error
 
+// repeatable returns a task that runs read, which must have no effect besides its reply. If read is
+// refused memory, the task waits for the memory and runs it again.
+func (e *Engine) repeatable(r *request.Request, read task) task {
+	options := r.Options
+	return func(later *request.Reply) error {
+		return options.WithMemory(later, func() error { return read(later) })
+	}
+}
+
 // executeOther executes a request that is not an ordinary read, write or script. If the request
 // cannot be completed immediately, executeOther starts a task in the background and returns true.
 func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending bool) {
@@ -35,9 +44,6 @@ func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending boo
 	if background == nil {
 		return false
 	}
-	if r.MayListFewerKeys() {
-		background = c.whenReplyFits(background)
-	}
 	later := c.client.Defer()
 	slot := c.plan.Slot
 	later.Step = taskStep{c}
@@ -48,9 +54,7 @@ func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending boo
 			later.Err = dataset.ClientError(err, slot)
 		}
 		later.Runs = request.Runs{Count: 1, Time: time.Since(start)}
-		// Count the reply against the buffer limit. If the buffers are full, a large reply is
-		// replaced with an error.
-		later.ChargeListing(c.client)
+		later.W.Charge()
 		later.Done()
 	})
 	return true
@@ -78,9 +82,17 @@ func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error
 	case wire.OpMemory:
 		return e.scanMemory(r)
 	case wire.OpWatch:
-		return e.Watch(r.Query, r.ReplyLimit, c.client)
+		read, err := e.Watch(r.Query, r.ReplyLimit, c.client)
+		if err != nil {
+			return nil, err
+		}
+		return e.repeatable(r, read), nil
 	case wire.OpHistory:
-		return e.History(r.Query, c.client)
+		read, err := e.History(r.Query, c.client)
+		if err != nil {
+			return nil, err
+		}
+		return e.repeatable(r, read), nil
 	}
 	// The only remaining query is FLUSH.
 	db := r.Query.Database
@@ -177,8 +189,13 @@ func (e *Engine) manageFunctions(r *request.Request) task {
 		User:       r.Permissions(),
 		ToEachNode: e.Clustered && r.RedisCluster,
 	}
+	if call.OnlyReads() {
+		return e.repeatable(r, func(later *request.Reply) error {
+			return e.Functions.Execute(e.Ctx, later.W, later.Lease, call)
+		})
+	}
 	return e.inEpoch(func(ctx context.Context, later *request.Reply) error {
-		if err := e.Functions.Execute(ctx, later.W, call); err != nil {
+		if err := e.Functions.Execute(ctx, later.W, later.Lease, call); err != nil {
 			request.WriteError(later.W, dataset.ClientError(err, request.NoSlot))
 			if call.Session != nil {
 				// Tell the client that this error was not stored under the idempotency key, so it

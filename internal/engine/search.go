@@ -15,17 +15,22 @@ import (
 // optimistic, and do not come here.
 func (c *conn) executeSearch(r *request.Request) task {
 	if r.Commands[0].DeletesDocuments() {
-		return c.connectJobs().DropWithDocuments(r, c.plan.Target, func(r *request.Request) ([][]byte, error) {
-			return c.engine.search.Keys(r, c.client)
-		})
+		documents := func(r *request.Request, later *request.Reply) (keys [][]byte, err error) {
+			err = r.WithMemory(later, func() (err error) {
+				keys, err = c.engine.search.Keys(r, c.client, later.Lease)
+				return err
+			})
+			return keys, err
+		}
+		return c.connectJobs().DropWithDocuments(r, c.plan.Target, documents)
 	}
 	// Copy the request, because the task runs after Execute has returned.
 	saved := new(request.Copy)
 	saved.Set(r)
-	return func(later *request.Reply) error {
+	return c.engine.repeatable(r, func(later *request.Reply) error {
 		growStack()
 		return c.engine.search.Execute(&saved.Request, c.client, later)
-	}
+	})
 }
 
 // growStack grows the stack of a new goroutine up front, while there is little on it to copy.

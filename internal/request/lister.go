@@ -1,7 +1,6 @@
 package request
 
 import (
-	"cmp"
 	"errors"
 	"hash/maphash"
 	"math"
@@ -11,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -35,8 +35,11 @@ const (
 	// freePartitions is the number of partition boundaries that a SCAN may cross without those
 	// steps counting against its step limit. If COUNT is larger, it is used instead.
 	freePartitions = 64
-	// freeStepBytes is the total size of the keys that a step may copy without reserving memory.
-	freeStepBytes = 64 << 10
+	// holdStep is the granularity at which a listing charges its lease. It rounds down, so that a
+	// short list is never refused memory.
+	holdStep = 16 << 10
+	// sliceBytes is the memory that sorting needs for each key.
+	sliceBytes = 24
 )
 
 // KeySource supplies the keys for a Lister. It may represent a node's tables, a running script's
@@ -67,14 +70,10 @@ type Lister struct {
 	Remote      bool // whether each Walk sends a request to another node
 	Slots       func() *ring.Table
 	Commands    *command.Table
-	Account     resp.Account
+	Lease       *budget.Lease
 	OutputLimit int64
-	// PageMayGrow reports whether there is enough memory and time for a scan page to grow to the
-	// given size.
+	// PageMayGrow, if not nil, reports whether a scan page may grow to the given size.
 	PageMayGrow func(bytes int) bool
-	// ReservesSteps makes a listing charge for each step before it copies the keys. It applies to KEYS,
-	// long scans and all remote listings. Set it if any number of them can run at the same time.
-	ReservesSteps bool
 	// Brief makes KEYS return ErrLongListing as soon as it has done as much work as one page of SCAN may.
 	Brief bool
 	// Found, if not nil, is called for each matching key, without its database prefix.
@@ -90,8 +89,8 @@ type Lister struct {
 	comparedBytes int    // total size of the keys matched against the pattern so far
 	buf           []byte // concatenated keys that have not been matched yet
 	ends          []int  // end offset of each key in buf
-	reserved      int    // bytes that a step may copy in addition to freeStepBytes
-	remaining     int    // bytes that the current step may still copy; negative if it needs more
+	held          int    // bytes charged to Lease
+	lacking       int    // bytes that the current step was refused, or 0
 }
 
 // errNoMemoryForStep means that a step was not taken, because its keys could not be charged.
@@ -101,11 +100,42 @@ var errNoMemoryForStep = errors.New("no memory for the next keys")
 var ErrLongListing = errors.New("the listing is not brief")
 
 // Execute runs cmd and writes its reply to w. If it returns an error, it has not written a reply.
+// The error is a budget.Short if l.Lease was refused memory. SCAN and RANDOMKEY first try to do with
+// fewer keys.
 func (l *Lister) Execute(w *resp.Writer, cmd Command) error {
+	err := l.execute(w, cmd)
+	if err == errNoMemoryForStep {
+		l.Lease.Lack(l.lacking)
+		err = l.Lease.Err()
+	}
+	l.Lease.Shrink(l.held)
+	return err
+}
+
+// hold charges for the list, its copy in the reply, and extra more bytes. It reports whether it
+// could.
+func (l *Lister) hold(extra int) bool {
+	missing := (2*l.list.Size()+extra)/holdStep*holdStep - l.held
+	if missing > 0 && !l.Lease.TryGrow(missing) {
+		l.lacking = missing
+		return false
+	}
+	l.held += max(missing, 0)
+	return true
+}
+
+// finishList releases all memory but the list's own, so that the reply's Writer can charge for it.
+func (l *Lister) finishList() *KeyList {
+	excess := max(l.held-l.list.Size(), 0)
+	l.Lease.Shrink(excess)
+	l.held -= excess
+	return &l.list
+}
+
+func (l *Lister) execute(w *resp.Writer, cmd Command) error {
 	l.filter.Database = l.Database
 	l.buf = make([]byte, 0, 256) // enough for a short step, so that the buffers rarely grow
 	l.ends = make([]int, 0, 16)
-	defer l.list.Release(l.Account)
 	switch cmd.Spec.Tag {
 	case command.TagKeys:
 		return l.keys(w, cmd.Args)
@@ -136,62 +166,28 @@ func (l *Lister) visit(e *store.Entry) {
 	case !l.Sees(e), !a.Glob.MayMatch(key):
 	case a.OneSlot && ring.Slot(e.Key) != a.Slot:
 	case a.Type != nil && !strings.EqualFold(string(a.Type), l.Commands.TypeName(e.Kind)):
+	case l.lacking > 0 || !l.hold(len(l.buf)+len(key)):
 	default:
-		l.remaining -= len(key)
-		if l.remaining >= 0 {
-			l.buf = append(l.buf, key...)
-			l.ends = append(l.ends, len(l.buf))
-		}
-	}
-}
-
-// Expect announces that the current call to Walk will visit keys with a total size of at most the
-// given number of bytes. A remote source calls it when a page has arrived, so that the keys can be
-// charged without fetching the page again.
-func (l *Lister) Expect(bytes int) {
-	missing := bytes - l.remaining
-	if missing > 0 && l.list.Charge(l.Account, l.reserved+missing, 0) == nil {
-		l.reserved += missing
-		l.remaining += missing
-	}
-}
-
-// copyKeys visits approximately limit entries, copies their keys to l.buf, and advances the cursor.
-//
-// If reserves is set, it charges for the keys before it copies them. Their size is not known in
-// advance, and memory cannot be charged while a table is locked. A step that needs more than was
-// reserved is therefore repeated, unless the source has called Expect.
-func (l *Lister) copyKeys(cursor *uint64, limit int, reserves bool) error {
-	for visited := l.visited; ; l.visited = visited {
-		l.buf = l.buf[:0]
-		l.ends = l.ends[:0]
-		l.remaining = math.MaxInt
-		if reserves {
-			if l.list.Charge(l.Account, l.reserved, 0) != nil {
-				l.reserved = 0
-				return errNoMemoryForStep
-			}
-			l.remaining = freeStepBytes + l.reserved
-		}
-		next := l.Source.Walk(&l.filter, *cursor, limit, l.visit)
-		if l.remaining >= 0 {
-			*cursor = next
-			return nil
-		}
-		l.reserved += freeStepBytes - l.remaining
+		l.buf = append(l.buf, key...)
+		l.ends = append(l.ends, len(l.buf))
 	}
 }
 
 // step visits approximately limit entries, advances the cursor, and calls found for each key that
-// matches the pattern. For reserves, see copyKeys.
-func (l *Lister) step(cursor *uint64, limit int, reserves bool, found func(key []byte)) error {
+// matches the pattern. After errNoMemoryForStep, the cursor is unchanged.
+func (l *Lister) step(cursor *uint64, limit int, found func(key []byte)) error {
 	maxStep := KeyStep
 	if l.Remote || l.Args.Count > maxShortScanCount {
 		maxStep = LongStep
 	}
-	if err := l.copyKeys(cursor, min(limit, maxStep), reserves && l.ReservesSteps); err != nil {
-		return err
+	l.buf = l.buf[:0]
+	l.ends = l.ends[:0]
+	l.lacking = 0
+	next := l.Source.Walk(&l.filter, *cursor, min(limit, maxStep), l.visit)
+	if l.lacking > 0 {
+		return errNoMemoryForStep
 	}
+	*cursor = next
 	from := 0
 	for _, to := range l.ends {
 		if key := l.buf[from:to]; l.Args.Glob.Match(key) {
@@ -207,23 +203,18 @@ func (l *Lister) step(cursor *uint64, limit int, reserves bool, found func(key [
 }
 
 // walk calls step repeatedly, starting at cursor, until the source is exhausted or more returns
-// false for the next cursor. It charges the memory used by l.list to l.Account as the list grows.
+// false for the next cursor.
 func (l *Lister) walk(cursor uint64, found func(key []byte), more func(next uint64) bool) error {
 	for {
-		if l.Remote {
-			// The size of a remote page is not known until it is already in memory, so charge for
-			// it in advance.
-			if err := l.list.Charge(l.Account, ScanPageBytes, l.OutputLimit); err != nil {
-				return err
-			}
-		}
-		failure := l.step(&cursor, math.MaxInt, true, found)
-		if failure == errNoMemoryForStep {
-			return ErrBuffersFull
-		}
-		err := cmp.Or(failure, l.list.Charge(l.Account, 0, l.OutputLimit))
-		if err != nil || cursor == 0 || !more(cursor) {
+		switch err := l.step(&cursor, math.MaxInt, found); {
+		case err != nil:
 			return err
+		case l.OutputLimit > 0 && int64(l.list.Size()) > l.OutputLimit:
+			return resp.Errf("the matching keys exceed output-limit (%d bytes); use SCAN instead", l.OutputLimit)
+		case !l.hold(0):
+			return errNoMemoryForStep
+		case cursor == 0 || !more(cursor):
+			return nil
 		}
 		if !l.Brief {
 			runtime.Gosched() // let other connections run first
@@ -247,13 +238,16 @@ func (l *Lister) keys(w *resp.Writer, args [][]byte) error {
 	err := l.walk(0, l.list.Add, func(uint64) bool { return true })
 	// The walk may have visited a key twice if it was remote or if a partition split.
 	if err == nil && (l.Remote || l.Slots() != slots) {
-		err = l.list.RemoveDuplicates(l.Account)
+		if !l.hold(l.list.N * sliceBytes) {
+			return errNoMemoryForStep
+		}
+		l.list.RemoveDuplicates()
 	}
 	if err == nil && l.Brief && !l.pageFits() {
 		err = ErrLongListing
 	}
 	if err == nil {
-		l.list.Write(w)
+		l.finishList().Write(w)
 	}
 	return err
 }
@@ -269,7 +263,7 @@ func (l *Lister) scan(w *resp.Writer, args [][]byte) error {
 	if err == nil {
 		w.Array(2)
 		w.BulkString(strconv.FormatUint(respCursor(next), 10))
-		l.list.Write(w)
+		l.finishList().Write(w)
 	}
 	return err
 }
@@ -287,7 +281,7 @@ func (l *Lister) clusterScan(w *resp.Writer, args [][]byte) (err error) {
 		next, err = l.page(true)
 	}
 	if err == nil {
-		scan.WriteReply(w, &l.list, next, l.Slots())
+		scan.WriteReply(w, l.finishList(), next, l.Slots())
 	}
 	return err
 }
@@ -312,12 +306,10 @@ func (l *Lister) page(onePartition bool) (next uint64, err error) {
 	freeCrossings := max(count, freePartitions)
 	for stepSize := count; steps > 0; {
 		from, before := next, l.list
-		// A scan must make progress even on a full node, so its smallest page needs no reservation.
+		// A scan must make progress, so its smallest page waits for memory instead of shrinking.
 		mayUndo := from != l.Args.Cursor || stepSize > 1
-		// A short local scan never waits, so only a few of them hold a page at any time.
-		reserves := mayUndo && (l.Remote || count > maxShortScanCount)
-		err := l.step(&next, min(count-*examined, stepSize), reserves, l.list.Add)
-		if err != nil && err != errNoMemoryForStep {
+		err := l.step(&next, min(count-*examined, stepSize), l.list.Add)
+		if err != nil && (err != errNoMemoryForStep || !mayUndo) {
 			return 0, err
 		}
 		// If the page has become too large, undo the step. Return the keys from earlier steps if
@@ -347,15 +339,12 @@ func (l *Lister) page(onePartition bool) (next uint64, err error) {
 	return next, nil
 }
 
-// pageFits reports whether l.list is small enough to be returned as a page, and charges the account
-// if the list is large. A page may use up to half of output-limit, which leaves the other half for
-// the other replies in the same pipeline or transaction.
+// pageFits reports whether l.list is small enough to be returned as a page, and charges for it. A
+// page may use up to half of output-limit, which leaves the other half for the other replies in the
+// same pipeline or transaction.
 func (l *Lister) pageFits() bool {
 	size := l.list.Size()
-	if int64(size) > l.OutputLimit/2 || !l.PageMayGrow(size) {
-		return false
-	}
-	return size <= ScanPageBytes || l.list.Charge(l.Account, 0, 0) == nil
+	return int64(size) <= l.OutputLimit/2 && (l.PageMayGrow == nil || l.PageMayGrow(size)) && l.hold(0)
 }
 
 // randomKey executes RANDOMKEY. It collects a sample of the keys that follow a random position, and
@@ -394,9 +383,9 @@ func (l *Lister) randomKey(w *resp.Writer) error {
 		if visited+l.filter.Skipped >= maxVisited || (len(seen) > 0 && visited >= freePartitions*sample) {
 			break
 		}
-		err = l.step(&cursor, sample, l.Remote && sample > 1, found)
+		err = l.step(&cursor, sample, found)
 		switch {
-		case err == errNoMemoryForStep: // take the first key, which does not need a reservation
+		case err == errNoMemoryForStep && sample > 1: // settle for the first key
 			err = nil
 			sample = 1
 			continue
@@ -467,7 +456,7 @@ func (l *Lister) listSlot(w *resp.Writer, args [][]byte) error {
 	if countOnly {
 		w.Int(int64(n))
 	} else {
-		l.list.Write(w)
+		l.finishList().Write(w)
 	}
 	return nil
 }

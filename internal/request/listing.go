@@ -15,9 +15,6 @@ import (
 
 // This file parses the arguments and builds the replies of commands that list keys, such as KEYS
 // and SCAN. It is used both for a node's own data and for listings that cover a cluster.
-//
-// A list of keys can be huge, so its memory is charged to a resp.Account, the budget from which a
-// connection takes memory (Take) and to which it returns it (Give).
 
 // ScanPageBytes is the size at which a scan page ends. It applies to scans in the native protocol,
 // and to SCAN commands with a COUNT of at most maxShortScanCount. A SCAN with a larger COUNT is
@@ -54,17 +51,6 @@ func ParseScan(args [][]byte) (s Scan, err *resp.Error) {
 		err = s.parseOption(rest[0], rest[1])
 	}
 	return s, err
-}
-
-// MayListFewerKeys reports whether r is a single RANDOMKEY, or a SCAN or CLUSTERSCAN with any COUNT.
-// Unlike KEYS, these commands can settle for one key if memory is short. If even that does not fit,
-// they wait like a read of a large value instead of failing.
-func (r *Request) MayListFewerKeys() bool {
-	if r.Form != Single {
-		return false
-	}
-	tag := r.FirstSpec().Tag
-	return tag == command.TagScan || tag == command.TagClusterScan || tag == command.TagRandomKey
 }
 
 // IsLongScan reports whether the arguments of SCAN or CLUSTERSCAN specify such a large COUNT that
@@ -119,12 +105,10 @@ func ParseSlotListing(args [][]byte) (slot uint16, limit int, err *resp.Error) {
 	return uint16(n), int(min(count, math.MaxInt)), nil
 }
 
-// KeyList accumulates the keys for a reply in RESP encoding, and tracks the memory charged for
-// them.
+// KeyList accumulates the keys for a reply in RESP encoding.
 type KeyList struct {
 	N       int
 	encoded resp.Writer
-	charged int
 }
 
 // Add appends a key to the list.
@@ -136,35 +120,10 @@ func (l *KeyList) Add(key []byte) {
 // Size returns the size of the encoded keys in bytes.
 func (l *KeyList) Size() int { return len(l.encoded.Buf) }
 
-// Charge charges account for the list plus extra bytes that may still be added to it. The amount is
-// doubled to cover the copy of the list in the reply. Charge returns an error if the list exceeds
-// limit bytes, or if the account cannot provide the memory. A limit of 0 means no limit.
-func (l *KeyList) Charge(account resp.Account, extra int, limit int64) error {
-	const step = 16 << 10
-	if limit > 0 && int64(l.Size()) > limit {
-		return resp.Errf("the matching keys exceed output-limit (%d bytes); use SCAN instead", limit)
-	}
-	// Round down to a multiple of step, so that small lists are not charged at all.
-	missing := 2*(l.Size()+extra)/step*step - l.charged
-	if missing <= 0 {
-		return nil
-	}
-	if !account.Take(missing) {
-		return ErrBuffersFull
-	}
-	l.charged += missing
-	return nil
-}
-
 // RemoveDuplicates removes duplicate keys from the list. An iteration over the keyspace can visit a
 // key twice after a partition split or a leader change, which is acceptable for SCAN but not for
-// KEYS. RemoveDuplicates fails if the account cannot provide the memory needed for sorting.
-func (l *KeyList) RemoveDuplicates(account resp.Account) error {
-	// Sorting needs one slice header per key.
-	const sliceBytes = 24
-	if err := l.Charge(account, l.N*sliceBytes/2, 0); err != nil { // Charge doubles the amount
-		return err
-	}
+// KEYS.
+func (l *KeyList) RemoveDuplicates() {
 	keys := make([][]byte, 0, l.N)
 	for rest := l.encoded.Buf; len(rest) > 0; {
 		var key []byte
@@ -177,13 +136,6 @@ func (l *KeyList) RemoveDuplicates(account resp.Account) error {
 		l.encoded.Buf = bytes.Join(keys, nil)
 		l.N = len(keys)
 	}
-	return nil
-}
-
-// Release returns the memory charged for the list to account.
-func (l *KeyList) Release(account resp.Account) {
-	account.Give(l.charged)
-	l.charged = 0
 }
 
 // Write writes the keys to w as an array.

@@ -1,8 +1,10 @@
 package request
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -16,6 +18,38 @@ import (
 // refusal, with any result. Afterward, only the reply is still charged. If the result is an error,
 // the reply has been discarded.
 func WithMemory(ctx context.Context, w *resp.Writer, lease *budget.Lease, attempt func() error) error {
+	return repeat(w, lease, attempt, func(need int) error { return lease.Wait(ctx, need) })
+}
+
+// WithMemory is like the function of that name, but waits only as long as AwaitMemory.
+func (o *Options) WithMemory(out *Reply, attempt func() error) error {
+	return repeat(out.W, out.Lease, attempt, func(int) error {
+		result := make(chan error, 1)
+		o.AwaitMemory(out.Lease, func(err error) { result <- err })
+		return <-result
+	})
+}
+
+// AwaitMemory queues for the memory that lease has been refused; see budget.Lease.Await. The result
+// is nil, budget.ErrWaited or budget.ErrTooLarge.
+//
+// A native request waits only briefly. Its sender can repeat it after ErrWaited, but would have to
+// report an unknown outcome after a timeout.
+func (o *Options) AwaitMemory(lease *budget.Lease, ready func(error)) {
+	short, _ := errors.AsType[budget.Short](lease.Err())
+	cancel := lease.Await(short.Need, func(err error) {
+		if err == context.Canceled {
+			err = budget.ErrWaited
+		}
+		ready(err)
+	})
+	if o.Native {
+		time.AfterFunc(min(cmp.Or(o.Timeout/3, time.Second), budget.MaxWait), cancel)
+	}
+}
+
+// repeat implements WithMemory.
+func repeat(w *resp.Writer, lease *budget.Lease, attempt func() error, wait func(need int) error) error {
 	for {
 		other := lease.Used() - chargeOf(w, lease)
 		w.Begin(lease)
@@ -31,7 +65,7 @@ func WithMemory(ctx context.Context, w *resp.Writer, lease *budget.Lease, attemp
 		if !isShort {
 			return err
 		}
-		if err := lease.Wait(ctx, short.Need); err != nil {
+		if err := wait(short.Need); err != nil {
 			return err
 		}
 	}

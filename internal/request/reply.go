@@ -190,7 +190,7 @@ func EndLimit(w *resp.Writer, l *resp.Limit) {
 	case size > l.Bytes:
 		w.Error(command.ErrReplyLimit)
 	default:
-		w.Error(command.ErrBufferLimit)
+		w.Error(command.ErrMemoryShort)
 	}
 }
 

@@ -101,10 +101,10 @@ func TestBufferLimit_SmallRequestsWorkWhenItIsUsedUp(t *testing.T) {
 	})
 	c.Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "MULTI")
-		// The script writes a key and then fails to allocate 1 MB. Even though it catches the
+		// The script writes a key and then fails to allocate 10 MB. Even though it catches the
 		// error, its write must be discarded.
-		p.Want("+QUEUED", "EVAL", "redis.call('SET', 'half', 1) pcall(string.rep, 'x', 1e6)", 0)
-		p.Want("-BUSY ...", "EXEC")
+		p.Want("+QUEUED", "EVAL", "redis.call('SET', 'half', 1) pcall(string.rep, 'x', 1e7)", 0)
+		p.Want("-ERR "+budget.ErrTooLarge.Error(), "EXEC")
 		p.Want(0, "EXISTS half")
 	})
 	for body, want := range map[string]wire.Status{"small": wire.OK, large: wire.Busy} {
@@ -143,6 +143,10 @@ func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
 				filler := h.Server.Buffers.Available() - 100<<10
 				h.Server.Buffers.Add(int(filler))
 				other.Want("+OK", "SET k", strings.Repeat("x", 200<<10))
+				if name == "script" { // it starts over instead of failing
+					suite.Eventually(t, "the script to run again", func() bool { return h.Engine.Running.Len() > 0 })
+					return
+				}
 				suite.Eventually(t, "the memory to be freed",
 					func() bool { return h.Server.Buffers.Used() < filler+1<<20 })
 			})

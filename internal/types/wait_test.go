@@ -6,26 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"pgregory.net/rapid"
-
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/command/commandtest"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"pgregory.net/rapid"
 )
-
-// fixedAccount is a connection's memory account with a fixed number of bytes available.
-type fixedAccount struct{ remaining int }
-
-func (a *fixedAccount) Take(n int) bool {
-	if n > a.remaining {
-		return false
-	}
-	a.remaining -= n
-	return true
-}
-
-func (a *fixedAccount) Give(n int) { a.remaining += n }
 
 // unrecordedPolls is a command.Polls that accepts every poll and remembers none.
 type unrecordedPolls struct{ command.Polls }
@@ -79,13 +66,15 @@ func TestBlockingCommands_CheckTheirKeysWithinTheLimits(t *testing.T) {
 		args := bytes.Fields([]byte(placeholders.Replace(b.request)))
 		spec := x.Commands.Find(strings.ToLower(string(args[0])))
 
-		account := &fixedAccount{available}
-		call := command.Call{Account: account, Polls: unrecordedPolls{}}
+		var account budget.Account
+		account.Open(budget.New(func() int64 { return int64(available) }))
+		lease := account.Lease()
+		call := command.Call{Lease: &lease, Polls: unrecordedPolls{}}
 		x.Data.LockAll()
 		defer x.Data.UnlockAll()
 		found, errReply := call.Ready(spec, args, x, x.Now, waited)
-		if account.remaining != available {
-			rt.Fatalf("Ready left %d bytes in the account, want %d", account.remaining, available)
+		if lease.Used() != 0 {
+			rt.Fatalf("Ready left %d bytes charged, want 0", lease.Used())
 		}
 		if hasData && found.Args == nil && errReply == nil {
 			rt.Fatalf("the command keeps waiting, although one of its keys has data")
@@ -101,8 +90,8 @@ func TestBlockingCommands_CheckTheirKeysWithinTheLimits(t *testing.T) {
 		for i := range 10 {
 			var w resp.Writer
 			replied := call.Probe(spec, args, &w, x, x.Now)
-			if account.remaining != available {
-				rt.Fatalf("Probe left %d bytes in the account, want %d", account.remaining, available)
+			if lease.Used() != 0 {
+				rt.Fatalf("Probe left %d bytes charged, want 0", lease.Used())
 			}
 			if call.Rejected() && (!replied || w.Buf[0] != '-') {
 				rt.Fatalf("a rejected probe returned %v with the reply %q, want an error reply", replied, w.Buf)

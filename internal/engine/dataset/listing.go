@@ -106,11 +106,10 @@ func (l *Listing) KeyCounts(db int) []int64 {
 	return counts
 }
 
-// NewLister returns a request.Lister that is configured with this node's settings. The caller must
-// set its PageMayGrow field.
-func (d *Dataset) NewLister(from request.KeySource, caller request.Caller, account resp.Account) *request.Lister {
+// NewLister returns a request.Lister that is configured with this node's settings.
+func (d *Dataset) NewLister(from request.KeySource, caller request.Caller, lease *budget.Lease) *request.Lister {
 	return &request.Lister{
-		Source: from, Caller: caller, Account: account,
+		Source: from, Caller: caller, Lease: lease,
 		Slots: d.Slots.Load, Commands: d.Commands, OutputLimit: d.Live.Current().OutputLimit,
 	}
 }

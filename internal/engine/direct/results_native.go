@@ -35,7 +35,7 @@ func (w *write) recordOpResult(it *item, r *command.Result) {
 		out.Head.Version = it.version
 		out.W.Buf = it.appendBody(out.W.Buf, r)
 		if w.deferred {
-			out.Charge(w.client)
+			out.W.Charge()
 		}
 		return
 	}

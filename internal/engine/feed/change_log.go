@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/buffers"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/changelog/redo"
@@ -35,7 +36,7 @@ var errAhead = wire.NewError(wire.Compacted,
 type changeLogReader struct {
 	*Feeds
 	partition *partition.Partition
-	client    request.Client
+	lease     *budget.Lease
 	flags     uint8
 	search    *changelog.Search // record filter; nil returns all records
 	buffer    []byte            // see fileBuffer
@@ -43,24 +44,24 @@ type changeLogReader struct {
 }
 
 // History validates a native HISTORY request and returns a function that executes it. The caller
-// must call that function, which blocks until the reply is complete.
+// must call that function, which blocks until the reply is complete, within request.WithMemory.
 func (s *Feeds) History(q *request.Query, client request.Client) (run func(*request.Reply) error, err error) {
 	p, err := partitionByNumber(s.data, q.ChangeLog.Partition)
 	if err != nil {
 		return nil, err
 	}
-	h := &changeLogReader{Feeds: s, partition: p, client: client, flags: q.Flags, HistoryBody: q.ChangeLog}
+	h := &changeLogReader{Feeds: s, partition: p, flags: q.Flags, HistoryBody: q.ChangeLog}
 	// Filter the records only for undo requests. Other requests need unfiltered pages, because
 	// content checks the age of a page's first record.
 	isSearch := h.Search != "" || h.flags&wire.HistoryEvents != 0
 	if isSearch && h.flags&wire.HistoryUndo != 0 {
 		h.search = &changelog.Search{Text: []byte(h.Search)}
 	}
-	if !client.Take(feedRequestBytes) {
-		return nil, errFeedMemory
-	}
 	return func(out *request.Reply) (err error) {
-		defer client.Give(feedRequestBytes)
+		h.lease = out.Lease
+		if !h.lease.Grow(feedRequestBytes) {
+			return h.lease.Err()
+		}
 		out.W.Buf, err = h.reply()
 		out.Pooled = true
 		out.Waited = true
@@ -73,7 +74,10 @@ func (s *Feeds) History(q *request.Query, client request.Client) (run func(*requ
 // reply returns an encoded wire.HistoryPiece in a pooled buffer. Pooling matters because a client
 // may read a large record several times, and that much garbage would grow the server's heap.
 func (h *changeLogReader) reply() ([]byte, error) {
-	defer func() { buffers.Put(h.buffer) }()
+	defer func() {
+		buffers.Put(h.buffer)
+		h.buffer = nil
+	}()
 	piece, err := h.piece()
 	if gap, ok := errors.AsType[*changelog.GapError](err); ok {
 		err = wire.NewError(wire.Compacted, gap.Error())
@@ -115,7 +119,7 @@ func (h *changeLogReader) piece() (piece wire.HistoryPiece, err error) {
 	piece.Size = page.size()
 	piece.Data, err = h.pieceOf(page)
 	if err != nil {
-		if err != errSegmentBusy {
+		if h.lease.Err() == nil {
 			cache.remove(key)
 		}
 		return piece, err

@@ -109,19 +109,6 @@ func (l *pageCache) add(key pageKey, encoded *encodedPage) (kept bool) {
 	return true
 }
 
-// hasCharges reports whether any cached page holds memory that will soon be returned to the buffer
-// budget.
-func (l *pageCache) hasCharges() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, page := range l.pages {
-		if page.encoded.release != nil {
-			return true
-		}
-	}
-	return false
-}
-
 // remove evicts the page for key, if any, and releases its memory charge.
 func (l *pageCache) remove(key pageKey) {
 	l.mu.Lock()

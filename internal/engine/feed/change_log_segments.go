@@ -7,7 +7,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -25,15 +24,6 @@ const (
 	// value's size; see redo.Dump.
 	restoreCopies = 5
 	argBytes      = 24 // size of a decoded argument's slice header
-)
-
-// These errors are shared and must not be modified.
-var (
-	errSegmentBusy = wire.NewError(wire.Busy, "the node does not currently have enough free memory for a "+
-		"large change; try again")
-	errSegmentMemory = wire.NewError(wire.TooLarge, "the node does not have enough free memory to convert "+
-		"a large command for the feed; free some memory and resume, or skip the command with vega-client "+
-		"changes --since")
 )
 
 // An opsCursor is a position between two ops of a record.
@@ -106,25 +96,29 @@ func (h *changeLogReader) commandsAt(page *encodedPage, offset uint64) ([]byte, 
 
 // cacheSegment caches a segment's commands for the pieces that follow, if there is enough memory.
 func (h *changeLogReader) cacheSegment(key pageKey, converted *encodedPage) {
-	memory := &memoryCharge{reader: h}
-	converted.release = memory.release
-	if memory.growTo(len(converted.head)) == nil && !h.cache.add(key, converted) {
-		memory.release()
+	memory := h.lease.Account().Lease()
+	converted.release = memory.Close
+	if !h.lease.TryGrow(len(converted.head)) {
+		return
+	}
+	h.lease.Transfer(&memory, len(converted.head))
+	if !h.cache.add(key, converted) {
+		memory.Close()
 	}
 }
 
 // convert returns the commands of the segment that starts at the given cursor, and the start of the
 // next segment. The caller must hold h.convertSem.
 func (h *changeLogReader) convert(ops *io.SectionReader, at opsCursor) (commands []byte, next opsCursor, err error) {
-	memory := memoryCharge{reader: h}
-	defer memory.release()
-	window, err := h.readWindow(ops, at.offset, &memory)
+	before := h.lease.Used()
+	defer func() { h.lease.Shrink(h.lease.Used() - before) }()
+	window, err := h.readWindow(ops, at.offset)
 	if err != nil {
 		return nil, at, err
 	}
 	next = at
 	length := 0
-	needed := len(window)
+	needed := 0
 	var e command.Effect
 	// Find where the segment ends, and estimate the memory needed to convert it.
 	for length < min(len(window), segmentBytes) {
@@ -143,8 +137,8 @@ func (h *changeLogReader) convert(ops *io.SectionReader, at opsCursor) (commands
 		}
 	}
 	next.offset += int64(length)
-	if err := memory.growTo(needed + length + argBytes*cap(e.Args)); err != nil {
-		return nil, at, err
+	if !h.lease.Grow(needed + length + argBytes*cap(e.Args)) {
+		return nil, at, h.lease.Err()
 	}
 	page := changelog.Page{Records: []changelog.Record{{Time: at.time, Ops: window[:length]}}}
 	err = redo.AsCommands(h.data.Commands, &page)
@@ -152,13 +146,14 @@ func (h *changeLogReader) convert(ops *io.SectionReader, at opsCursor) (commands
 }
 
 // readWindow reads bytes starting at offset, and makes sure that they contain at least one complete
-// op. Ops have no length prefix, so it doubles the window until the first op can be decoded.
-func (h *changeLogReader) readWindow(ops *io.SectionReader, offset int64, memory *memoryCharge) ([]byte, error) {
+// op. Ops have no length prefix, so it doubles the window until the first op can be decoded. The
+// window remains charged to the lease.
+func (h *changeLogReader) readWindow(ops *io.SectionReader, offset int64) ([]byte, error) {
 	left := ops.Size() - offset
 	var e command.Effect
 	for size := min(segmentBytes, left); ; size = min(2*size, left) {
-		if err := memory.growTo(int(size)); err != nil {
-			return nil, err
+		if !h.lease.Grow(int(size)) {
+			return nil, h.lease.Err()
 		}
 		window := make([]byte, size)
 		if n, _ := ops.ReadAt(window, offset); n < len(window) {
@@ -167,29 +162,6 @@ func (h *changeLogReader) readWindow(ops *io.SectionReader, offset int64, memory
 		if _, err := e.Decode(window); err == nil || size == left {
 			return window, err
 		}
+		h.lease.Shrink(int(size))
 	}
 }
-
-// A memoryCharge is an amount of memory that has been charged to the account of a reader's client.
-type memoryCharge struct {
-	reader *changeLogReader
-	bytes  int
-}
-
-// growTo increases the charge to a total of bytes. If the memory is not available, it returns
-// errSegmentBusy when a retry is likely to succeed, and errSegmentMemory otherwise.
-func (c *memoryCharge) growTo(bytes int) error {
-	h := c.reader
-	if h.client.Take(bytes - c.bytes) {
-		c.bytes = bytes
-		return nil
-	}
-	fitsOnFullNode := int64(bytes) <= h.data.Buffers.MinCapacity()/2
-	if fitsOnFullNode || h.cache.hasCharges() {
-		return errSegmentBusy
-	}
-	// With errSegmentBusy, the client would retry silently, possibly forever.
-	return errSegmentMemory
-}
-
-func (c *memoryCharge) release() { c.reader.client.Give(c.bytes) }

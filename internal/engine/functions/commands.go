@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -49,9 +50,13 @@ type Call struct {
 	ToEachNode bool
 }
 
-// Execute executes c. It either writes the reply to w or returns an error.
-func (f *Libraries) Execute(ctx context.Context, w *resp.Writer, c Call) error {
-	return functionCommands[c.Name](ctx, libraryRequest{Libraries: f, Call: c}, w, c.Args)
+// OnlyReads reports whether c leaves the libraries unchanged.
+func (c *Call) OnlyReads() bool { return c.Name == "dump" || c.Name == "list" || c.Name == "stats" }
+
+// Execute executes c. It either writes the reply to w or returns an error. A call that only reads
+// charges its temporary memory to lease, and leaves it to the caller to release the charge.
+func (f *Libraries) Execute(ctx context.Context, w *resp.Writer, lease *budget.Lease, c Call) error {
+	return functionCommands[c.Name](ctx, libraryRequest{Libraries: f, Call: c, lease: lease}, w, c.Args)
 }
 
 // Restore compiles and adds the libraries of an import, replacing any existing libraries with the
@@ -141,8 +146,14 @@ func functionDump(ctx context.Context, f libraryRequest, w *resp.Writer, _ [][]b
 		return err
 	}
 	var sources [][]byte
+	size := 0
 	for _, l := range set.all {
 		sources = append(sources, l.source.Code)
+		size += len(l.source.Code)
+	}
+	if !f.lease.Grow(size) {
+		f.lease.Lack(2 * size) // the payload and the reply
+		return f.lease.Err()
 	}
 	w.Bulk(rdb.DumpLibraries(sources))
 	return nil

@@ -191,6 +191,7 @@ func (f *Libraries) Find(ctx context.Context, name []byte) (*script.Script, erro
 // them. If the client may retry the request, Call.Session holds a key that is the same in every
 // attempt, so that the modification is made only once.
 type libraryRequest struct {
+	lease *budget.Lease // nil for an import
 	*Libraries
 	Call
 	isReplay bool // a read-only mirror cluster is copying its source's libraries

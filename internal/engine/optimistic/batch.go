@@ -90,7 +90,7 @@ type jobBatch struct {
 	replicated partitionCommitter
 	cluster    clusterCommitter
 
-	budget    bufferBudget
+	budget    leaseBudget
 	scriptRun scriptRun
 }
 
@@ -115,6 +115,7 @@ type batchState struct {
 	// while another goroutine serves the lane.
 	leftLane bool
 	isBulk   bool // a bulk job (batch_bulk.go), counted in Runner.bulkJobs
+	parks    bool // the first job must join the queue for memory; see job_memory.go
 
 	running  int       // index in taken of the running job
 	jobStart time.Time // when the running job started
@@ -165,8 +166,7 @@ type committer interface {
 }
 
 func newJobBatch(e *Runner) *jobBatch {
-	b := &jobBatch{budget: bufferBudget{runner: e}}
-	b.budget.account.Open(e.Buffers)
+	b := &jobBatch{budget: leaseBudget{runner: e}}
 	ws := newWorkspace(e, b, &b.budget)
 	b.init(ws)
 	b.standalone.jobBatch = b
@@ -202,6 +202,8 @@ func (b *jobBatch) execute() (finished int) {
 	switch {
 	case len(b.taken) == 0:
 		return 0
+	case b.taken[0].memory.mustWait():
+		return b.awaitMemory()
 	case b.taken[0].scope != OnePartition:
 		return b.cluster.execute()
 	case b.runner.Clustered:
@@ -422,6 +424,8 @@ func (b *jobBatch) runJob(j *job) error {
 	if j.isOutdated() {
 		return errOutdatedUsers
 	}
+	j.freeAttempt()
+	b.budget.chargeTo(j)
 	j.w.Buf = j.w.Buf[:0]
 	j.statistics = statistics{calls: j.statistics.calls[:0]}
 	j.lines.next = 0
@@ -441,7 +445,7 @@ func (b *jobBatch) runJob(j *job) error {
 
 	writes := ws.writes
 	messages := len(ws.messages)
-	err := j.run(b)
+	err := b.runOnLease(j)
 	ran := time.Since(b.jobStart)
 	b.jobEnd = b.jobStart.Add(ran)
 	j.runs.Count++
@@ -450,8 +454,8 @@ func (b *jobBatch) runJob(j *job) error {
 		// Return an error in either case, so that the job's writes are discarded.
 		return cmp.Or(b.runner.replyFromAnyPartition(j, errMayHaveRun), errReplyWritten)
 	}
-	if err == nil {
-		err = ws.chargeReply(j)
+	if err == nil && ws.abortErr == nil {
+		err = b.checkSenderLease(j)
 	}
 	j.messages = messageState{published: err == nil && len(ws.messages) != messages}
 	j.hasEffects = err == nil && (ws.writes != writes || len(ws.messages) != messages)
@@ -471,6 +475,15 @@ func (b *jobBatch) runJob(j *job) error {
 	return c.endJob(j, err)
 }
 
+// checkSenderLease rejects a forwarded job whose sender cannot hold the reply.
+func (b *jobBatch) checkSenderLease(j *job) error {
+	err := j.request.CheckLease(len(j.w.Buf))
+	if err != nil && (j.outcome == outcomeStored || b.runner.replyIfExecuted(j)) {
+		return errReplyWritten
+	}
+	return err
+}
+
 // runRequest is the default value of job.run. VEGA REPLAY, piggybacked commands and the steps of
 // MIGRATE use other functions.
 func (b *jobBatch) runRequest() error { return b.ws.runRequest() }
@@ -483,6 +496,7 @@ func (b *jobBatch) release() {
 	b.endBulk()
 	b.reset()
 	b.batchState = batchState{}
+	b.budget.job = nil
 	b.ws.job = nil
 	b.ws.caller = request.Caller{}
 }
@@ -490,5 +504,4 @@ func (b *jobBatch) release() {
 // close frees the memory of a released batch, which must not be used again.
 func (b *jobBatch) close() {
 	b.table.Close()
-	b.budget.account.Close()
 }

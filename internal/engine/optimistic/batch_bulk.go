@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -37,9 +38,6 @@ const (
 	// maxBulkConflicts replaces maxConflicts for bulk jobs, because each of their attempts may
 	// delay other writes for seconds.
 	maxBulkConflicts = 10
-	// maxRefreshes is how often a job that has left its lane may wait for a garbage collection
-	// instead of failing for lack of memory; see bufferBudget.refreshes.
-	maxRefreshes = 4
 
 	// largeCommitBytes is the entry size above which memory is reserved before the commit.
 	largeCommitBytes = 4 << 20
@@ -229,6 +227,7 @@ func (b *jobBatch) chargeCommit(size int) error {
 	if needed > 0 {
 		b.runner.Memory.Budget().Refresh()
 	}
+	b.budget.chargeTo(b.jobs[0])
 	return b.ws.tryCharge(max(needed-2*ops, 0)) // the ops are already charged twice; see opBytes
 }
 
@@ -252,13 +251,17 @@ func (e *Runner) memoryOfEntries(size int) int {
 
 // reserveForReplica implements transactions.MemoryReserver.
 func (e *Runner) reserveForReplica(entryBytes int) (release func(), err error) {
-	memory := bufferBudget{runner: e, refreshes: 1}
-	memory.account.Open(e.Buffers)
+	account := new(budget.Account)
+	account.Open(e.Buffers)
 	if n := e.memoryOfEntries(entryBytes); n > 0 {
-		err = memory.Take(n + entryBytes) // including the data that the entries add
+		n += entryBytes // the data that the entries add
+		if e.Buffers.Shortfall(n) > 0 {
+			e.Memory.Budget().Refresh()
+		}
+		err = e.Host.TakeBuffers(account, n)
 	}
 	if err == nil {
 		e.expectLargeCommit(entryBytes)
 	}
-	return memory.account.Close, err
+	return account.Close, err
 }

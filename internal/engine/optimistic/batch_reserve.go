@@ -33,27 +33,20 @@ func (b *jobBatch) reserveUsedKeys(p *partition.Partition) error {
 	if b.keys.Granted() {
 		return b.awaitEarlierWrites()
 	}
-	if !b.passReservation(b.jobs[0]) {
-		return request.ErrBuffersFull
-	}
+	b.passReservation(b.jobs[0])
 	return errPostponed
 }
 
 // passReservation transfers the batch's pending reservation to its first job, which holds it while
-// waiting in the lane. It returns false if the reservation's memory cannot be charged to the job's
-// client.
-func (b *jobBatch) passReservation(first *job) bool {
-	bytes := 0
+// waiting in the lane. Its memory cannot be refused, because the attempt is about to free more.
+func (b *jobBatch) passReservation(first *job) {
+	first.reservationBytes = 0
 	for key := range b.keys.Names {
-		bytes += reservedKeyBytes + len(key)
+		first.reservationBytes += reservedKeyBytes + len(key)
 	}
-	if !first.conn.client.Take(bytes) {
-		return false
-	}
+	first.memory.lease.Force(first.reservationBytes)
 	first.reservation = b.keys
-	first.reservationBytes = bytes
 	b.keys = nil
-	return true
 }
 
 // reservedKeyBytes is the memory that a reservation uses per key, excluding the key's name.
@@ -64,7 +57,7 @@ const reservedKeyBytes = 48
 func (j *job) takeReservation() *reserve.Keys {
 	k := j.reservation
 	if k != nil {
-		j.conn.client.Give(j.reservationBytes)
+		j.memory.lease.Shrink(j.reservationBytes)
 		j.reservation = nil
 	}
 	return k

@@ -63,8 +63,11 @@ func (b *jobBatch) handleSlowJob() error {
 }
 
 // mayRunFirstJob reports whether the first job can start now. It returns false if the job is
-// already known to be slow and must wait for the slow-job semaphore.
-func (b *jobBatch) mayRunFirstJob() bool { return !b.taken[0].slow || b.continueAsSlow() }
+// already known to be slow and must wait for the slow-job semaphore, or if it must wait for memory.
+func (b *jobBatch) mayRunFirstJob() bool {
+	j := b.taken[0]
+	return !j.memory.mustWait() && (!j.slow || b.continueAsSlow())
+}
 
 // continueAsSlow marks the first job as slow and moves it out of its lane. It returns false if the
 // job must wait for the slow-job semaphore first. A job that holds a reservation bypasses the
@@ -154,7 +157,7 @@ func (b *jobBatch) runLua(w *resp.Writer, s *script.Script, in script.Input, cal
 	if call.Spec.Has(command.CallsFunction) {
 		run.Function = s.Digest()
 	}
-	run.Account = &b.budget.account
+	run.Held = &b.budget.held
 	e.Running.begin(run)
 	b.ws.scriptBegan = e.Set.Clock.Time()
 	received := b.ws.job.request.Size() + framingBytes*len(call.Args)
@@ -167,13 +170,18 @@ func (b *jobBatch) runLua(w *resp.Writer, s *script.Script, in script.Input, cal
 
 	in.Seed = b.ws.keyless.seed(b.ws.job)
 	in.Control = control
-	err := e.Scripts.Run(w, s, in)
+	// The script's meter charges for the result while it is being written, so w must not charge too.
+	result := &b.ws.result
+	*result = resp.Writer{Buf: w.Buf, Proto: w.Proto}
+	err := e.Scripts.Run(result, s, in)
+	w.Buf = result.Buf
+	result.Buf = nil
 	e.Running.end(run)
 
 	// Determine whether the script was stopped, and if so, which error ends the job.
 	stop, stopped := err.(*script.StopError)
 	switch {
-	case errors.Is(err, request.ErrShutdown), request.IsBufferShortage(err), endsAttempt(err):
+	case errors.Is(err, request.ErrShutdown), endsAttempt(err):
 		return stop.Cause
 	case b.ws.stopReason != nil && control.Cause() == error(b.ws.stopReason):
 		return b.ws.stopReason

@@ -74,7 +74,8 @@ func (s *partitionSource) reserveContendedKeys(names map[string]bool) (mayRun bo
 	case <-time.After(slowAfter - age):
 	}
 	for key := range first.leadingKeys {
-		if names[string(key)] && s.passReservation(first) {
+		if names[string(key)] {
+			s.passReservation(first)
 			return false
 		}
 	}

@@ -117,7 +117,8 @@
 //   - A commit checks every key whose version its jobs have read, and takes effect within their
 //     window. Correctness does not depend on reservations, except for jobs that list keys.
 //   - A batch takes effect only if all batches that were in flight before it have taken effect.
-//   - A job's memory is always charged before it is allocated (workspace_memory.go).
+//   - A job's memory is charged to its request's lease before it is allocated. A job that is refused
+//     memory frees everything, waits in its lane, and runs again (job_memory.go).
 //
 // # Goroutines and locks
 //

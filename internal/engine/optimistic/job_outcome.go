@@ -69,9 +69,8 @@ func (j *job) fail(err error) {
 		j.outcome = cmp.Or(j.outcome, outcomeFailed) // keep outcomeStored if a stored reply was found
 		return
 	}
-	// Free the buffer. A large reply may have caused the error, and it is no longer charged to any
-	// account.
-	j.w.Buf = nil
+	j.w.Buf = nil // a large reply may have caused the error
+	j.w.Charge()
 	j.statistics.reason = request.ReasonOf(err)
 	request.WriteError(j.w, dataset.ClientError(err, j.slot))
 	respErr, isReply := errors.AsType[*resp.Error](err)

@@ -68,6 +68,9 @@ func (j *job) newStep() *job {
 // await runs a job that has no deferred reply, and blocks until the job is complete. Every job
 // completes eventually, even if the engine shuts down.
 func (e *Runner) await(j *job) {
+	own := j.conn.account.Lease()
+	defer own.Close()
+	j.memory.lease = cmp.Or(j.w.Lease(), &own)
 	j.completed = make(chan struct{})
 	e.lanes.add(j)
 	<-j.completed

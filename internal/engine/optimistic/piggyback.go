@@ -236,7 +236,7 @@ func (b *jobBatch) runPiggybacked() error {
 		return err
 	}
 	isSmall := ws.memory.held()-before+len(j.w.Buf) <= batchBytes
-	if err == nil && isSmall && request.CountError(j.w.Buf) == 0 && ws.chargeReply(j) == nil {
+	if err == nil && isSmall && request.CountError(j.w.Buf) == 0 && ws.countReply(j) == nil {
 		return nil
 	}
 	for _, hash := range j.piggyback.hashes {

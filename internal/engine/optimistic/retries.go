@@ -3,6 +3,7 @@ package optimistic
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // This file ensures that a job, such as a script or a transaction, takes effect only once, even if
@@ -63,4 +64,20 @@ func (e *Runner) awaitSession(p *partition.Partition, id command.Session) error 
 // never stored. Its stream must stay stopped until the proxy has resent the commands individually.
 func (b *jobBatch) mayStoreError(j *job) bool {
 	return j.session != nil && !j.readOnly && !j.request.Bundled && b.committer.hasFixedPartition(j)
+}
+
+// replyIfExecuted is called instead of rejecting j for lack of memory. If this node knows that an
+// earlier attempt has been executed, it completes j with the stored reply and returns true.
+func (e *Runner) replyIfExecuted(j *job) bool {
+	p := j.sessionPartition
+	if !j.storesReply() || p == nil || !e.Leadership.Leads(p) {
+		return false
+	}
+	id := j.key
+	id.After = 0
+	if r, isNew := e.Set.Writer.Outcome(p, id); !isNew && r.Status == wire.OK {
+		j.replyWith(&r)
+		j.position = max(j.position, p.Latest())
+	}
+	return j.outcome == outcomeStored
 }

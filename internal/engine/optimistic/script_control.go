@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
 	"github.com/prakashpandey/vegadb/internal/script"
 )
@@ -71,6 +72,9 @@ func (s *Scripts) checkStop(b *jobBatch, since time.Time) error {
 	took := now.Sub(since) - b.extraTime() - b.waitedForPartitions
 	b.waiveDeadline()
 	pastDeadline := !j.deadline.IsZero() && now.After(j.deadline)
+	if pastDeadline && j.memory.waits > 0 {
+		return budget.ErrWaited // the script is not at fault, and has its full time when it is sent again
+	}
 	if pastDeadline || (j.timeLimit > 0 && took > j.timeLimit) {
 		return errTooLate
 	}
@@ -100,14 +104,16 @@ func (s *Scripts) checkStop(b *jobBatch, since time.Time) error {
 }
 
 // othersWait reports whether another client's job is waiting for the slow job j, or for the
-// jobBatch that j occupies. A native connection can carry the requests of many clients, so other
-// jobs from j's connection count too, unless a proxy has forwarded them for the same client as j.
+// jobBatch or the memory that j occupies. A native connection can carry the requests of many clients,
+// so other jobs from j's connection count too, unless a proxy has forwarded them for j's client.
 func (s *Scripts) othersWait(j *job) bool {
 	lanes := s.runner.lanes
 	// If the server has stopped reading from the client, it cannot notice a disconnect. Treat that
 	// like a waiting client, because the script could otherwise run forever.
 	othersWait := lanes.batches.starved.Load() > 0 || lanes.semaphoreOf(j).hasWaiters()
-	if j.conn.client.State().Stalled.Load() || othersWait {
+	buffers := s.runner.Buffers
+	hogsMemory := buffers.Waiting() > 0 && int64(j.memory.lease.Held()) > buffers.RequestCapacity()/8
+	if j.conn.client.State().Stalled.Load() || othersWait || hogsMemory {
 		return true
 	}
 	var slow jobSet

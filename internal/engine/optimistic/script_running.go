@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/engine/functions"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -66,15 +65,15 @@ type scriptRun struct {
 	Control    script.Control
 	generation uint64 // changes with each run, so that a late Kill cannot hit the next
 	Since      time.Time
-	Function   string          // function name, or "" for a script
-	Account    *budget.Account // charged for the script's memory
-	Command    [][]byte        // the command that invoked the script
+	Function   string        // function name, or "" for a script
+	Held       *atomic.Int64 // bytes of working memory
+	Command    [][]byte      // the command that invoked the script
 
 	alarm *time.Timer // fires at busy-reply-threshold; nil until first needed
 	armed bool
 }
 
-// begin registers a run. The caller must already have set its Function, Account and Command fields.
+// begin registers a run. The caller must already have set its Function, Held and Command fields.
 func (s *Scripts) begin(run *scriptRun) {
 	run.Control = script.Control{}
 	run.Since = time.Now()
@@ -185,7 +184,7 @@ func (s *Scripts) Largest() (evict func(), largest, aborting int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, run := range s.running {
-		switch held := run.Account.Held(); {
+		switch held := run.Held.Load(); {
 		case run.Control.Cause() != nil:
 			aborting += held
 		case held > largest:
@@ -197,11 +196,12 @@ func (s *Scripts) Largest() (evict func(), largest, aborting int64) {
 	return evict, largest, aborting
 }
 
-// evict aborts the given generation of run, unless it has already finished.
+// evict aborts the given generation of run, unless it has already finished. Its job then waits for
+// memory and runs again.
 func (s *Scripts) evict(run *scriptRun, generation uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if run.generation == generation {
-		run.Control.Stop(request.ErrEvicted)
+		run.Control.Stop(errShort)
 	}
 }

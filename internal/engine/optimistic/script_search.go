@@ -1,6 +1,7 @@
 package optimistic
 
 import (
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -17,7 +18,7 @@ type Searcher interface {
 	// Execute executes a command that queries an index.
 	Execute(r *request.Request, client request.Client, out *request.Reply) error
 	// Definitions returns the index definitions of the request's database.
-	Definitions(r *request.Request, client request.Client) (definitions.Set, error)
+	Definitions(r *request.Request, client request.Client, lease *budget.Lease) (definitions.Set, error)
 }
 
 // describeIndexes executes FT.INFO or FT._LIST for a script.
@@ -35,7 +36,7 @@ func (ws *workspace) describeIndexes(w *resp.Writer, cmd request.Command) error 
 		return definitions.Unknown(name)
 	}
 	return ws.useSearcher(func(s Searcher, client request.Client) error {
-		return ws.reportDenial(s.Execute(r, client, &request.Reply{W: w}))
+		return ws.reportDenial(s.Execute(r, client, &request.Reply{W: w, Lease: ws.job.memory.lease}))
 	})
 }
 
@@ -44,7 +45,7 @@ func (ws *workspace) definitionsInScript(r *request.Request) (set definitions.Se
 	// On the Redis Cluster port, a script cannot copy a key from another partition.
 	if r.RedisCluster {
 		err = ws.useSearcher(func(s Searcher, client request.Client) (err error) {
-			set, err = s.Definitions(r, client)
+			set, err = s.Definitions(r, client, ws.job.memory.lease)
 			return err
 		})
 		return set, err

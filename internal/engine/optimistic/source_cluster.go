@@ -154,7 +154,7 @@ func (s *clusterSource) Replace(key string, bytes int, load func() error) error 
 		s.dropCopy(key)
 	}
 	s.copied += int64(bytes)
-	ws.memory.release(bytes) // chargeTable charges the actual size instead
+	ws.memory.kept -= bytes // chargeTable charges the actual size instead
 	_, chargeErr := s.chargeTable()
 	if chargeErr != nil {
 		ws.writes++ // prevents other jobs from using these copies
@@ -186,7 +186,7 @@ func (s *clusterSource) read(w *resp.Writer, cmd request.Command) error {
 	case outcome == nil:
 		return ws.runRead(w, cmd)
 	}
-	w.Buf = append(w.Buf, outcome.Result.Bytes...)
+	w.Raw(outcome.Result.Bytes)
 	ws.job.statistics.hits += outcome.Hits
 	ws.job.statistics.misses += outcome.Misses
 	return nil

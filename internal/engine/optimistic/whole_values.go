@@ -58,7 +58,7 @@ func (c *copySet) dropSuperseded(key []byte) {
 	}
 	writes.Ops = writes.Ops[:last.start]
 	writes.Count--
-	c.ws.memory.release(2 * last.bytes) // see opBytes
+	c.ws.memory.kept -= 2 * last.bytes // see opBytes
 	c.lastValue = loggedValue{}
 }
 

@@ -22,6 +22,10 @@
 // On any node, a read that finds that a key has just expired first waits for the writes in flight, which
 // may extend that key (expiry.go).
 //
+// A read charges its reply, its scratch memory and its pinned entries to the request's lease. If the
+// lease is refused memory, the read discards everything and reports a budget.Short, or waits and runs
+// again if it has been deferred.
+//
 // # Invariants
 //
 //   - A command or transaction sees all its keys as of a single point in time. GETBATCH and SCAN

@@ -29,7 +29,7 @@ import (
 // executor implements command.Data, through which commands look up keys, and command.Checkpoint.
 type executor struct {
 	service *Service
-	account request.Client
+	client  request.Client
 	call    *command.Call // allocated on first use, because it is large
 	entry   store.Entry
 
@@ -66,7 +66,6 @@ type executor struct {
 	// inDoubt is set if the read was stopped by an expiry that it must seal first; see expiry.go.
 	inDoubt bool
 	long    *longRead // non-nil if reading pinned entries instead of the tables
-	memory  replyMemory
 }
 
 type locatedKey struct {
@@ -99,14 +98,14 @@ func (x *executor) begin(r *request.Request, slots *ring.Table, pending *pending
 // that it watches. In a cluster, such a request does not run while an unfinished cross-partition
 // transaction is writing one of its keys (see blockedByLock).
 func (x *executor) run(r *request.Request, partition *partition.Partition) *partition.Partition {
-	start := len(x.out.W.Buf)
+	x.out.W.Begin(x.out.Lease)
 	switch r.Form {
 	case request.SingleOp:
 		partition = x.get(r)
 	case request.MultiOp:
 		partition = x.getBatch(r)
 	case request.NativeQuery:
-		return x.scanPage(r, partition)
+		partition = x.scanPage(r, partition)
 	default:
 		partition = x.lock(r, partition)
 		if x.keyCount > command.CheckpointSteps && !x.isWatch(r) {
@@ -118,13 +117,33 @@ func (x *executor) run(r *request.Request, partition *partition.Partition) *part
 		}
 		x.unlock()
 	}
-	if x.inDoubt {
-		x.discardReply(start)
-	}
+	x.endAttempt()
 	if x.missed != nil {
 		x.reportMisses()
 	}
 	return partition
+}
+
+// endAttempt ends the attempt that was begun on the reply's Writer. It discards the reply if the read
+// was stopped, or if it was refused memory. In the latter case, it sets x.out.Err to a budget.Short.
+func (x *executor) endAttempt() {
+	out := x.out
+	if x.stopped && out.Lease.Err() == nil {
+		out.W.Abandon()
+		out.Err = nil
+	} else if short := out.W.End(); short != nil {
+		out.Err = short
+		x.stopped = false
+		x.inDoubt = false
+	} else {
+		return
+	}
+	out.Hits = 0
+	out.Misses = 0
+	out.Head.Status = wire.OK
+	out.Head.Version = 0
+	out.Head.Result.Reason = wire.NoReason
+	x.missed = nil
 }
 
 // lock locks the stripes needed by a command or transaction. Like run, it returns the partition of
@@ -148,13 +167,12 @@ func (x *executor) lock(r *request.Request, partition *partition.Partition) *par
 	return cmp.Or(x.locks.Only(), partition)
 }
 
-// runCommands executes a command or transaction and writes its reply. If the read is stopped or has
-// to wait for buffer memory, the partial reply is discarded.
+// runCommands executes a command or transaction and writes its reply.
 func (x *executor) runCommands(r *request.Request) {
 	out := x.out
 	call := x.commandCall()
-	originalBuf := out.W.Buf
-	x.replyStart = len(originalBuf)
+	x.replyStart = len(out.W.Buf)
+	call.Lease = out.Lease
 	call.SetCheckpoint(x)
 	call.Limits = x.service.ReadLimits()
 	call.Limits.Reply = r.MaxReply(call.Limits.Reply)
@@ -167,23 +185,10 @@ func (x *executor) runCommands(r *request.Request) {
 	if x.shortReply {
 		call.Limits.Reply = shortReplyBytes
 	}
-	x.memory.begin(x.service, x.account, !isGet)
 	if r.Form == request.Single {
 		x.runSingle(r)
 	} else {
 		x.runTransaction(r)
-	}
-	mustWait := x.memory.end() && !x.stopped
-	if mustWait {
-		out.Err = request.ErrBuffersShort
-	}
-	if x.stopped || mustWait {
-		// Go back to the original buffer, because a larger one would not be charged to any account.
-		out.W.Buf = originalBuf
-		out.Hits = 0
-		out.Misses = 0
-		out.Head.Result.Reason = wire.NoReason
-		x.missed = nil
 	}
 }
 
@@ -299,9 +304,6 @@ func (x *executor) runTransaction(r *request.Request) {
 	for i := range r.Commands {
 		start := len(w.Buf)
 		x.runCommand(r, &r.Commands[i])
-		if x.long != nil {
-			x.long.chargeReply()
-		}
 		if x.stopped {
 			return
 		}
@@ -316,8 +318,12 @@ func (x *executor) runTransaction(r *request.Request) {
 			failures[i] = request.ErrorExcerpt(w.Buf[start:])
 		}
 	}
+	// After a refusal, the remaining commands have run only to measure the reply.
+	if w.Exceeded() || x.out.Lease.Err() != nil {
+		return
+	}
 	for i := range r.Commands {
-		x.account.CountCalls(r.Commands[i].Spec, 1, request.CountError(failures[i]), failures[i], false)
+		x.client.CountCalls(r.Commands[i].Spec, 1, request.CountError(failures[i]), failures[i], false)
 	}
 }
 
@@ -442,7 +448,7 @@ func (x *executor) unlock() {
 // commandCall returns the executor's Call, allocating it on first use.
 func (x *executor) commandCall() *command.Call {
 	if x.call == nil {
-		x.call = &command.Call{Account: &x.memory, Polls: x.service.Polls}
+		x.call = &command.Call{Polls: x.service.Polls}
 	}
 	return x.call
 }

@@ -33,18 +33,6 @@ func (rd *pendingRead) mustSeal(p *partition.Partition) bool {
 	return rd.sealedAt == 0 && !slices.ContainsFunc(rd.barriers, mayBeStale)
 }
 
-// discardReply undoes a run that has met an expiry in doubt. Its reply began at offset start.
-func (x *executor) discardReply(start int) {
-	out := x.out
-	out.W.Buf = out.W.Buf[:start]
-	out.Err = nil
-	out.Head.Status = wire.OK
-	out.Head.Version = 0
-	out.Hits = 0
-	out.Misses = 0
-	x.missed = nil
-}
-
 // awaitSeal arranges for a deferred read to resume once it has sealed the time now. On a follower, the
 // read fails instead, with an error that redirects it to the leader.
 func (rd *pendingRead) awaitSeal(now int64) {
@@ -58,7 +46,7 @@ func (rd *pendingRead) awaitSeal(now int64) {
 	}
 	rd.sealedAt = now
 	data.Background.Go(func() {
-		rd.lockErr = data.SealExpiry(partitions, now)
+		rd.waitErr = data.SealExpiry(partitions, now)
 		rd.reply.Done()
 	})
 }

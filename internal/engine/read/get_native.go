@@ -1,7 +1,6 @@
 package read
 
 import (
-	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -53,13 +52,6 @@ func (x *executor) get(r *request.Request) *partition.Partition {
 		out.Err = request.ErrFrameSize
 		return nil
 	}
-	if wantsValue && len(e.Value) > budget.Small {
-		charge := len(e.Value) + len(e.Value)/4 // allow for the growth of the output buffer
-		if err := x.account.Reserve(charge); err != nil {
-			out.Err = err
-			return nil
-		}
-	}
 	out.Head.Version = e.Version
 	if op.Flags&wire.GetMeta != 0 {
 		// A RemainingMs of -1 means that the key does not expire.
@@ -70,7 +62,7 @@ func (x *executor) get(r *request.Request) *partition.Partition {
 		out.W.Buf = meta.Append(out.W.Buf)
 	}
 	if wantsValue {
-		out.W.Buf = append(out.W.Buf, e.Value...)
+		out.W.Raw(e.Value)
 	}
 	return at.Partition
 }
@@ -82,8 +74,8 @@ func (x *executor) getBatch(r *request.Request) *partition.Partition {
 	data := x.service
 	out := x.out
 	start := len(out.W.Buf)
-	end := start + int(r.MaxReply(int64(data.Limits.MaxFrame)-wire.MaxReplyHeader))
-	body := wire.BeginBatch(out.W.Buf)
+	out.W.Buf = wire.BeginBatch(out.W.Buf)
+	spaceLeft := int(r.MaxReply(int64(data.Limits.MaxFrame)-wire.MaxReplyHeader)) - (len(out.W.Buf) - start)
 	failed := x.failedPartitions()
 	x.touches = true
 
@@ -110,18 +102,10 @@ func (x *executor) getBatch(r *request.Request) *partition.Partition {
 			continue
 		}
 		at := locations[n%len(locations)]
-		capacity := cap(body)
-		body = x.appendItem(body, r, r.Ops[n].Key, at, failed, end)
-		if body == nil {
+		if !x.appendItem(r, r.Ops[n].Key, at, failed, &spaceLeft) {
+			out.W.Truncate(start)
 			out.Err = request.ErrFrameSize
 			return nil
-		}
-		// The buffer has grown. Reserve memory for it, plus a quarter for further growth.
-		if cap(body) != capacity && cap(body) > budget.Small {
-			if err := x.account.Reserve(cap(body) + cap(body)/4); err != nil {
-				out.Err = err
-				return nil
-			}
 		}
 		if n == 0 {
 			common = at.Partition
@@ -129,8 +113,7 @@ func (x *executor) getBatch(r *request.Request) *partition.Partition {
 			common = nil
 		}
 	}
-	wire.FinishBatch(body, start, len(r.Ops))
-	out.W.Buf = body
+	wire.FinishBatch(out.W.Buf, start, len(r.Ops))
 	return common
 }
 
@@ -151,19 +134,25 @@ func (x *executor) failedPartitions() (failed map[*partition.Partition]wire.Stat
 	return failed
 }
 
-// appendItem appends the result for one key of a GETBATCH to dst. An error that affects only this
-// key is appended as the item's status. It returns nil if dst would grow beyond end bytes.
-func (x *executor) appendItem(dst []byte, r *request.Request, key []byte, at dataset.KeyLocation,
-	failed map[*partition.Partition]wire.Status, end int,
-) []byte {
+// appendItem appends the result for one key of a GETBATCH to the reply, and subtracts its size from
+// spaceLeft. An error that affects only this key is appended as the item's status. It returns false
+// if there is not enough space left.
+func (x *executor) appendItem(r *request.Request, key []byte, at dataset.KeyLocation,
+	failed map[*partition.Partition]wire.Status, spaceLeft *int,
+) bool {
 	const headerBytes = 16
+	add := func(status wire.Status, version uint64, value []byte) bool {
+		*spaceLeft -= headerBytes + len(value)
+		if w := x.out.W; *spaceLeft >= 0 && w.Reserve(headerBytes+len(value)) {
+			w.Buf = wire.AppendItem(w.Buf, status, version, value)
+		}
+		return *spaceLeft >= 0
+	}
 	switch {
-	case len(dst)+headerBytes > end:
-		return nil
 	case !r.MayGet(key):
-		return wire.AppendItem(dst, wire.PermissionDenied, 0, nil)
+		return add(wire.PermissionDenied, 0, nil)
 	case failed != nil && failed[at.Partition] != wire.OK:
-		return wire.AppendItem(dst, failed[at.Partition], 0, nil)
+		return add(failed[at.Partition], 0, nil)
 	}
 	stripe := at.Stripe()
 	e := &x.entry
@@ -171,13 +160,10 @@ func (x *executor) appendItem(dst []byte, r *request.Request, key []byte, at dat
 	defer stripe.Unlock()
 	switch {
 	case !x.lookUp(at, key, e):
-		return wire.AppendItem(dst, wire.NotFound, 0, nil)
+		return add(wire.NotFound, 0, nil)
 	case e.Kind != command.KindString:
-		return wire.AppendItem(dst, wire.WrongType, 0, nil)
+		return add(wire.WrongType, 0, nil)
 	}
 	e.Load()
-	if len(dst)+headerBytes+len(e.Value) > end {
-		return nil
-	}
-	return wire.AppendItem(dst, wire.OK, x.service.Versions.VersionOffset().Version(e.Version), e.Value)
+	return add(wire.OK, x.service.Versions.VersionOffset().Version(e.Version), e.Value)
 }

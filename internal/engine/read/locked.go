@@ -79,7 +79,7 @@ func (rd *pendingRead) awaitPrepared() {
 	rd.prepared = nil
 	rd.waited = true
 	data.Background.Go(func() {
-		rd.lockErr = data.AwaitBatches(prepared...)
+		rd.waitErr = data.AwaitBatches(prepared...)
 		rd.reply.Done()
 	})
 }

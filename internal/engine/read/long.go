@@ -2,12 +2,9 @@ package read
 
 import (
 	"cmp"
-	"context"
-	"math/rand/v2"
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -35,7 +32,7 @@ import (
 //     connection's goroutine, because a native connection carries requests from many clients.
 //
 // As a result, a long read does not delay writes, even writes to the keys that it is reading. See
-// docs/design/engine.md.
+// docs/design/engine.md. If it is refused memory, it releases its pins, waits, and starts over.
 
 const (
 	shortReplyBytes = 4 << 20
@@ -51,14 +48,12 @@ const (
 	// The read is not canceled immediately, because such a client may still be waiting for the
 	// reply.
 	hangUpTimeout = 5 * time.Second
-	// maxRetryPause is the longest backoff before retrying a read that ran out of buffer memory.
-	maxRetryPause = 20 * time.Millisecond
 	// pinnedKeyBytes is the memory overhead of a pinned key, in addition to store.Pinned.Copied.
 	pinnedKeyBytes = 192
 	// visitedKeyBytes is the memory that pinning needs for each key in the request, whether or not
 	// the key exists.
 	visitedKeyBytes = 64
-	// pinChargeBytes is the granularity at which a long read charges memory to its client. Amounts
+	// pinChargeBytes is the granularity at which a long read charges memory to its lease. Amounts
 	// below it are not charged.
 	pinChargeBytes = 64 << 10
 )
@@ -67,16 +62,15 @@ const (
 // request.Step.
 type longRead struct {
 	executor
-	reader  *Reader
+	origin  *pendingRead             // takes over again if the read has to wait for memory
 	entries map[string]*store.Pinned // the keys that exist
 	// pins lists every pinned entry, including any that a writer replaced during the pinning.
-	pins       []*store.Pinned
-	charged    int           // bytes charged for entries, copied blobs and replies
-	replyBytes int           // the portion of charged that is for replies
-	stepsLeft  int           // steps remaining in the current time slice
-	semaphore  chan struct{} // the Service semaphore currently held, or nil
-	began      time.Time
-	bundled    bool // see request.MaxBundleTime
+	pins      []*store.Pinned
+	charged   int           // bytes charged for entries and copied blobs
+	stepsLeft int           // steps remaining in the current time slice
+	semaphore chan struct{} // the Service semaphore currently held, or nil
+	began     time.Time
+	bundled   bool // see request.MaxBundleTime
 }
 
 // pin performs the first phase of a long read by pinning the entries of the request's keys. Like
@@ -84,8 +78,8 @@ type longRead struct {
 // release.
 func (x *executor) pin(r *request.Request, partition *partition.Partition) (*longRead, *partition.Partition) {
 	e := &x.entry
-	l := &longRead{reader: x.pending.reader, entries: map[string]*store.Pinned{}, stepsLeft: freeSteps}
-	l.executor = executor{service: x.service, account: x.account, out: x.out, now: x.now, long: l}
+	l := &longRead{origin: x.pending, entries: map[string]*store.Pinned{}, stepsLeft: freeSteps}
+	l.executor = executor{service: x.service, client: x.client, out: x.out, now: x.now, long: l}
 	// Do not count the lookups below as keyspace hits or misses. The commands look up their keys
 	// again when they run on the pinned entries, and are counted then.
 	x.counts = false
@@ -144,11 +138,13 @@ func (l *longRead) start(r *request.Request, w *resp.Writer, info dataset.Receip
 	out.W = w
 	out.InOrder = false
 	out.Step = l
-	l.reader.longReads++
+	l.origin.reader.longReads++
 	l.began = time.Now()
 	l.bundled = r.Bundled
 	l.service.Background.Go(func() {
-		l.runWhenBuffersAllow(r)
+		w.Begin(out.Lease)
+		l.runCommands(r)
+		l.endAttempt()
 		out.Runs.Time += time.Since(l.began)
 		if key := r.FirstKey(); key != nil {
 			l.service.RecordSlow(r, l.service.Partition(key), out.Runs.Time)
@@ -158,45 +154,18 @@ func (l *longRead) start(r *request.Request, w *resp.Writer, info dataset.Receip
 		if l.stopped {
 			out.Err = cmp.Or(out.Err, l.checkStop())
 		}
-		l.service.AddReceipt(&r.Options, out, info)
-		out.Charge(l.account)
+		if out.Err == nil {
+			l.service.AddReceipt(&r.Options, out, info)
+		}
 		out.Done()
 	})
 }
 
-// runWhenBuffersAllow runs the commands. If there is not enough buffer memory for the reply, it
-// waits and retries for up to request.MaxBufferWait.
-func (l *longRead) runWhenBuffersAllow(r *request.Request) {
-	l.runCommands(r)
-	if l.out.Err != request.ErrBuffersShort {
-		return
-	}
-	ctx, cancel := context.WithTimeout(l.service.Ctx, request.MaxBufferWait)
-	defer cancel()
-	for l.out.Err == request.ErrBuffersShort && l.checkStop() == nil && ctx.Err() == nil {
-		l.releaseSemaphore()
-		// Randomize the pause so that concurrent reads do not collide again.
-		if timeutil.Sleep(ctx, rand.N(maxRetryPause)) && l.account.AwaitBuffers(ctx, l.memory.denied, nil) {
-			l.out.Err = nil
-			l.runCommands(r)
-		}
-	}
-}
-
-// chargeReply charges the client for the replies that a transaction has accumulated so far, and
-// stops the read if that fails. This is necessary because a command charges for its reply only
-// while it is running, and any number of long reads may be waiting with a partial reply.
-func (l *longRead) chargeReply() {
-	if uncharged := cap(l.out.W.Buf) - l.replyBytes; uncharged >= pinChargeBytes && l.take(uncharged) {
-		l.replyBytes += uncharged
-	}
-}
-
-// take charges memory to the client until the read finishes. If that would exceed buffer-limit,
-// take stops the read and returns false.
+// take charges memory until the read finishes. If it is refused, take stops the read and returns
+// false.
 func (l *longRead) take(bytes int) bool {
-	if !l.account.Take(bytes) {
-		l.out.Err = command.ErrBufferLimit
+	if !l.out.Lease.Grow(bytes) {
+		l.out.Err = l.out.Lease.Err()
 		l.stopped = true
 		return false
 	}
@@ -233,7 +202,7 @@ func (x *executor) MayContinue(steps int) bool {
 // checkStop returns the reason why the read must be aborted, or nil if it may continue. Once it has
 // returned an error, it never returns nil again.
 func (l *longRead) checkStop() error {
-	client := l.account.State()
+	client := l.client.State()
 	switch {
 	case l.service.Ctx.Err() != nil, client.Closed.Load():
 		return dataset.ErrShuttingDown
@@ -260,19 +229,25 @@ func (l *longRead) release() {
 	}
 	l.entries = nil
 	l.pins = nil
-	l.account.Give(l.charged)
+	l.out.Lease.Shrink(l.charged)
 }
 
 // Resume implements request.Step. It runs when the long read has finished, and wakes the reads that
 // were held back by maxLongReads. It wakes all of them, because a single read might fail before
 // starting and would then never wake the next.
-func (l *longRead) Resume(*request.Reply, int64) (complete bool) {
-	reader := l.reader
-	reader.finished(nil)
+func (l *longRead) Resume(out *request.Reply, _ int64) (complete bool) {
+	rd := l.origin
+	reader := rd.reader
 	reader.longReads--
 	for _, waiting := range reader.waitingReads {
 		waiting.Done()
 	}
 	reader.waitingReads = nil
+	if rd.awaitMemory(out) {
+		out.Step = rd
+		reader.copiedBytes += rd.request.Size()
+		return false
+	}
+	reader.finished(nil)
 	return true
 }

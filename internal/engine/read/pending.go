@@ -37,10 +37,11 @@ type pendingRead struct {
 	arrivedAt int64     // arrival time in Unix ms, for the timeout
 
 	// prepared lists the cross-partition transactions that the read must wait for. If waited is
-	// true, lockErr is the result of the most recent wait.
+	// true, the read has waited for such transactions before.
 	prepared []partition.PreparedTransaction
 	waited   bool
-	lockErr  error
+	// waitErr is the result of the most recent wait for those transactions or for memory.
+	waitErr error
 
 	isLong bool // see long.go
 	// inDoubt is set if the last run met an expiry that it must seal. sealedAt is the time that the read
@@ -69,7 +70,7 @@ func (rd *pendingRead) deferReply(r *request.Request) {
 	reader := rd.reader
 	rd.request.Set(r)
 	reader.copiedBytes += rd.request.Size()
-	reply := reader.account.Defer()
+	reply := reader.client.Defer()
 	rd.ownBuffer = reply.W
 	reply.Step = rd
 	reply.InOrder = true
@@ -102,6 +103,9 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 		reader.copiedBytes -= rd.request.Size()
 		return false
 	}
+	if rd.awaitMemory(out) {
+		return false
+	}
 	if rd.prepared != nil {
 		rd.awaitPrepared()
 		return false
@@ -114,6 +118,22 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 	reader.finished(nil)
 	reader.copiedBytes -= rd.request.Size()
 	rd.recycle()
+	return true
+}
+
+// awaitMemory reports whether the read has been refused memory. If so, it arranges for the read to
+// resume when the memory has been granted.
+func (rd *pendingRead) awaitMemory(out *request.Reply) bool {
+	if out.Lease.Err() == nil {
+		return false
+	}
+	out.Err = nil
+	rd.prepared = nil
+	rd.sealedAt = 0 // the read must not run as of a time that is long past
+	rd.request.AwaitMemory(out.Lease, func(err error) {
+		rd.waitErr = err
+		out.Done()
+	})
 	return true
 }
 
@@ -196,8 +216,8 @@ func (rd *pendingRead) checkReadable(r *request.Request) error {
 	if !readable {
 		return rd.barriers[0].err
 	}
-	if rd.lockErr != nil {
-		return rd.lockErr
+	if rd.waitErr != nil {
+		return rd.waitErr
 	}
 	if r.Timeout > 0 && r.Now-rd.arrivedAt > r.Timeout.Milliseconds() {
 		return request.ErrDeadline
@@ -221,6 +241,6 @@ func (rd *pendingRead) recycle() {
 	rd.barriers = rd.barriers[:0]
 	rd.began = time.Time{}
 	rd.waited = false
-	rd.lockErr = nil
+	rd.waitErr = nil
 	pendingReads.Put(rd)
 }

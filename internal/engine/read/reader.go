@@ -11,8 +11,6 @@ import (
 type Service struct {
 	*dataset.Dataset
 
-	replies replyStats
-
 	// longReadSemaphore limits how many long reads use the CPU at the same time. A long read holds
 	// one slot for the duration of a time slice. See long.go.
 	longReadSemaphore chan struct{}
@@ -50,7 +48,7 @@ type Reader struct {
 
 // NewReader returns a Reader for a client.
 func (s *Service) NewReader(client request.Client, finished dataset.Finished) Reader {
-	return Reader{executor: executor{service: s, account: client}, finished: finished}
+	return Reader{executor: executor{service: s, client: client}, finished: finished}
 }
 
 // Read executes a read-only request and writes the reply to out. If it returns true, the read has

@@ -100,10 +100,20 @@ func (c *search) writeFirstPage(r *round) error {
 		return err
 	}
 	r.request.WritePage(c.w, page, int64(id))
-	if c.w.Exceeded() { // the client will never receive the ID
+	if !c.securePage() { // the client will never receive the ID
 		_, _ = c.callCursor(cursorDelete, &cursorRequest{id: id, owner: opened.owner})
 	}
 	return nil
+}
+
+// securePage reports whether the page that has been written will reach the client. It ends the
+// Writer's attempt, which could otherwise be refused memory after the cursor has moved.
+func (c *search) securePage() bool {
+	if c.w.Exceeded() {
+		return false
+	}
+	defer c.w.Begin(c.lease)
+	return c.w.End() == nil
 }
 
 // executeCursor executes FT.CURSOR READ or DEL.
@@ -215,8 +225,8 @@ func (c *search) writeNextPage(r *round) error {
 	}
 	length := len(c.w.Buf)
 	r.request.WritePage(c.w, page, id)
-	if c.w.Exceeded() {
-		return nil // the client gets an error and can retry with a lower COUNT
+	if !c.securePage() {
+		return nil // the command waits for memory, or the client can retry with a lower COUNT
 	}
 	in, err := c.callCursor(cursorAdvance, &read.cursorRequest)
 	// The reply is false if a concurrent read has advanced the cursor first. In that case, discard

@@ -80,18 +80,13 @@ func (f fixture) startRound() *round {
 	for i := range all {
 		all[i].partition = i
 	}
-	r := f.service.newRound(f.Context(), subquery{assigned: all}, unlimitedAccount{})
+	r := f.service.newRound(f.Context(), subquery{assigned: all}, enginetest.NewReply().Lease)
 	r.index = f.index
 	if err := r.start(slots); err != nil {
 		f.Fatal(err)
 	}
 	return r
 }
-
-// unlimitedAccount is a memory account that grants every request.
-type unlimitedAccount struct{ resp.Account }
-
-func (unlimitedAccount) Take(int) bool { return true }
 
 // query calls run at a cut. run receives a function that formats all the documents as the query
 // sees them.

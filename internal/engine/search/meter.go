@@ -3,9 +3,9 @@ package search
 import (
 	"context"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/scheduler"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
@@ -13,20 +13,20 @@ import (
 // search (a round) on one node. It also aborts the search if its client has disconnected. As the
 // query runs, it reports its work and memory through an index.Meter, which calls spend and charge.
 type meter struct {
-	ctx     context.Context
-	limits  command.Limits
-	account resp.Account
-	client  *request.ClientState // nil if the client is connected to another node
+	ctx    context.Context
+	limits command.Limits
+	lease  *budget.Lease
+	client *request.ClientState // nil if the client is connected to another node
 
 	work, checkedAt int64
-	charged         int // bytes that the round must return to account
+	charged         int // bytes that the round must return to lease
 }
 
 const (
 	// checkInterval is the amount of work between timeout checks, equivalent to about a
 	// millisecond.
 	checkInterval = 16 << 10
-	// freeBytes is how much memory a round may use before it starts charging its account.
+	// freeBytes is how much memory a round may use before it starts charging its lease.
 	freeBytes = 64 << 10
 )
 
@@ -49,10 +49,10 @@ func (m *meter) spend(work int) error {
 	return nil
 }
 
-// charge takes bytes from the account, or returns an error if that would exceed buffer-limit.
+// charge takes bytes from the lease, or returns a budget.Short.
 func (m *meter) charge(bytes int) error {
-	if !m.account.Take(bytes) {
-		return command.ErrBufferLimit
+	if !m.lease.Grow(bytes) {
+		return m.lease.Err()
 	}
 	m.charged += bytes
 	return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/transactions"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/search/definitions"
 	"github.com/prakashpandey/vegadb/internal/search/rows"
 )
@@ -202,7 +203,8 @@ func (s *Service) serveSearch(in *exchange.Reader) ([]byte, error) {
 	var account budget.Account
 	account.Open(s.data.Buffers)
 	defer account.Close()
-	r := s.newRound(ctx, decodeSubquery(in), &account)
+	lease := account.Lease()
+	r := s.newRound(ctx, decodeSubquery(in), &lease)
 	if in.More() {
 		r.sum.Merge(&in.Reader)
 		r.Statistics = &r.sum
@@ -211,6 +213,16 @@ func (s *Service) serveSearch(in *exchange.Reader) ([]byte, error) {
 		return nil, err
 	}
 	body, err := r.runForPeer()
+	for lease.Err() != nil {
+		lease.Shrink(r.charged)
+		if err = awaitMemory(ctx, &lease); err != nil {
+			break
+		}
+		statistics := r.Statistics
+		r = s.newRound(ctx, r.subquery, &lease)
+		r.Statistics = statistics
+		body, err = r.runForPeer()
+	}
 
 	var positions []position
 	if err == nil || err == errConflict {
@@ -239,6 +251,18 @@ func (s *Service) serveSearch(in *exchange.Reader) ([]byte, error) {
 		out.Int(outcomeRetry)
 	}
 	return out, nil
+}
+
+// awaitMemory waits for the memory that a peer's subquery was refused. The wait is short, because the
+// peer holds memory of its own meanwhile. If it fails, the peer frees that and starts another round.
+func awaitMemory(ctx context.Context, lease *budget.Lease) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	err := lease.Wait(ctx, lease.Err().(budget.Short).Need)
+	if errors.Is(err, budget.ErrTooLarge) {
+		return request.RESPError(err)
+	}
+	return err
 }
 
 // runForPeer executes this node's part of a round that another node is coordinating, and returns

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -61,6 +62,7 @@ type search struct {
 	subquery // excludes the fields that are set per round
 	command  *request.Request
 	client   request.Client
+	lease    *budget.Lease
 	started  time.Time
 	read     *cursorRead // nil except for FT.CURSOR
 
@@ -74,7 +76,7 @@ type search struct {
 	useDefinitions func(definitions.Set)
 }
 
-func (s *Service) newSearch(r *request.Request, client request.Client, a action) *search {
+func (s *Service) newSearch(r *request.Request, client request.Client, lease *budget.Lease, a action) *search {
 	cmd := &r.Commands[0]
 	q := subquery{
 		action: a, database: r.Database, kind: kindOf(cmd.Spec),
@@ -83,7 +85,7 @@ func (s *Service) newSearch(r *request.Request, client request.Client, a action)
 		// Keys are listed in order to delete them, and a write must not rely on a lease.
 		useLease: a != actionKeys && s.data.LeaderLevel(r) == wire.Lease,
 	}
-	return &search{Service: s, subquery: q, command: r, client: client, started: time.Now()}
+	return &search{Service: s, subquery: q, command: r, client: client, lease: lease, started: time.Now()}
 }
 
 func kindOf(spec *command.Spec) rows.Command {
@@ -103,9 +105,10 @@ func (c *search) timeout() time.Duration {
 }
 
 // Execute executes a command that has the command.QueriesIndex trait across the whole cluster. It
-// blocks until the command has finished.
+// blocks until the command has finished. The caller must have begun an attempt on out.W. If out.Lease
+// is refused memory, the command has had no effect, and can be executed again.
 func (s *Service) Execute(r *request.Request, client request.Client, out *request.Reply) error {
-	c := s.newSearch(r, client, actionRows)
+	c := s.newSearch(r, client, out.Lease, actionRows)
 	c.w = out.W
 	if r.FirstSpec().Tag == command.TagFTInfo {
 		c.action = actionSummary
@@ -122,16 +125,18 @@ func (s *Service) Execute(r *request.Request, client request.Client, out *reques
 
 // Keys returns the stored keys of all documents in the index named by the command's first argument.
 // It blocks until the list is complete.
-func (s *Service) Keys(r *request.Request, client request.Client) ([][]byte, error) {
-	c := s.newSearch(r, client, actionKeys)
+func (s *Service) Keys(r *request.Request, client request.Client, lease *budget.Lease) ([][]byte, error) {
+	c := s.newSearch(r, client, lease, actionKeys)
 	err := c.run(defaultTimeout)
 	return c.keys, err
 }
 
 // Definitions returns the current index definitions of the request's database, wherever they are
 // stored. The caller must not modify them.
-func (s *Service) Definitions(r *request.Request, client request.Client) (set definitions.Set, err error) {
-	c := s.newSearch(r, client, actionBarrier)
+func (s *Service) Definitions(
+	r *request.Request, client request.Client, lease *budget.Lease,
+) (set definitions.Set, err error) {
+	c := s.newSearch(r, client, lease, actionBarrier)
 	c.useDefinitions = func(current definitions.Set) { set = current }
 	err = c.run(defaultTimeout)
 	return set, err
@@ -149,6 +154,8 @@ func (c *search) run(timeout time.Duration) error {
 			err = c.pausedRound(ctx)
 		}
 		switch {
+		case c.lease.Err() != nil:
+			return c.lease.Err()
 		case err != nil && c.data.Ctx.Err() != nil:
 			return dataset.ErrShuttingDown
 		case err == errOtherPage, err == errDeclined:
@@ -191,8 +198,8 @@ func (c *search) pausedRound(ctx context.Context) error {
 // search. pause identifies the owner of the coordinator's pause, or is 0 if the coordinator is not
 // paused.
 func (c *search) round(ctx context.Context, action action, pause uint64) error {
-	r := c.newRound(ctx, c.subquery, c.client)
-	defer func() { r.account.Give(r.charged) }()
+	r := c.newRound(ctx, c.subquery, c.lease)
+	defer func() { c.lease.Shrink(r.charged) }()
 	r.client = c.client.State()
 	r.action = action
 	r.pause = pause
@@ -235,7 +242,7 @@ func (c *search) round(ctx context.Context, action action, pause uint64) error {
 	switch action {
 	case actionRows, actionPage:
 		var limit resp.Limit
-		request.BeginLimit(c.w, &limit, r.limits.Reply, r.account)
+		request.BeginLimit(c.w, &limit, r.limits.Reply, nil)
 		defer request.EndLimit(c.w, &limit)
 		if action == actionPage {
 			return c.writeNextPage(r)

@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -75,9 +76,9 @@ type round struct {
 	keys     [][]byte
 }
 
-func (s *Service) newRound(ctx context.Context, q subquery, account resp.Account) *round {
+func (s *Service) newRound(ctx context.Context, q subquery, lease *budget.Lease) *round {
 	r := &round{Service: s, subquery: q, progress: 1}
-	r.meter = meter{ctx: ctx, limits: s.data.ReadLimits(), account: account}
+	r.meter = meter{ctx: ctx, limits: s.data.ReadLimits(), lease: lease}
 	// Starting below zero exempts the first freeBytes from being charged.
 	r.Meter = index.Meter{Spend: r.spendAtCut, Charge: r.charge, Used: -freeBytes}
 	r.Load = r.load

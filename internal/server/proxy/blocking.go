@@ -194,7 +194,7 @@ func (w *waiter) expectsElement() bool {
 		r.Commands = []request.Command{{Spec: c.proxy.Commands.Lookup(exists), Args: [][]byte{exists, key}}}
 		r.Level = wire.Local
 		r.Now = c.proxy.NowMs()
-		out := request.Reply{W: new(resp.Writer)}
+		out := request.Reply{W: new(resp.Writer), Lease: c.client.Lease()}
 		if !c.nodeBackend.TryRead(&r, &out) || !isInt(out.W.Buf, 0) {
 			return true
 		}

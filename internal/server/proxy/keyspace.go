@@ -66,10 +66,8 @@ func (f *call) executeCommand(ctx context.Context, w *resp.Writer) error {
 	// request-timeout to each page.
 	slots := c.Slots()
 	lister := &request.Lister{
-		Remote: true, ReservesSteps: true,
-		Caller: caller, Account: c.client, Slots: func() *ring.Table { return slots },
+		Remote: true, Caller: caller, Lease: w.Lease(), Slots: func() *ring.Table { return slots },
 		Commands: c.proxy.Commands, OutputLimit: c.proxy.Live.Current().OutputLimit,
-		PageMayGrow: func(bytes int) bool { return request.ListingFits(c.client, bytes) },
 	}
 	lister.Source = &clusterKeys{ctx: ctx, cluster: c.cluster, lease: w.Lease(), lister: lister, level: caller.Level}
 	w.Begin(w.Lease())
@@ -116,7 +114,6 @@ func (k *clusterKeys) Walk(_ *store.Filter, cursor uint64, limit int, visit func
 	req.Body = wire.AppendScan(nil, cursor, uint32(limit), k.prefix())
 	body, err := k.cluster.read(nodeclient.WithReserver(ctx, k), request.CursorPartition(cursor), &req)
 	k.err = cmp.Or(err, k.lease.Err())
-	k.lister.Expect(len(body))
 	var page wire.ScanPage
 	if k.err == nil {
 		k.err = page.Decode(wire.ScanKeysOnly, body)

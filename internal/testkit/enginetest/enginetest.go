@@ -166,8 +166,13 @@ func (c *Client) Route(r *request.Request) *dataset.Route {
 	return route
 }
 
-// NewReply returns an empty RESP2 reply.
-func NewReply() *request.Reply { return &request.Reply{W: &resp.Writer{Proto: 2}} }
+// NewReply returns an empty RESP2 reply, whose lease has a budget of its own.
+func NewReply() *request.Reply {
+	account := new(budget.Account)
+	account.Open(budget.New(func() int64 { return 1 << 30 }))
+	lease := new(account.Lease())
+	return &request.Reply{W: new(resp.NewWriter(2, lease)), Lease: lease}
+}
 
 // Next waits for the next deferred reply and returns it once it is complete. A delivered reply may
 // carry a Step, which is follow-up work that the connection's goroutine would normally run. Next

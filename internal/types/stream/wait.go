@@ -22,7 +22,7 @@ var (
 	}
 	waitInGroup = &command.Wait{
 		Kind: store.KindStream, Limit: blockTimeout, Ready: readyStreams, DropRedundant: dropOverridden,
-		Consumers: competingConsumers,
+		Consumers: competingConsumers, ReplyBytes: estimateDelivery,
 	}
 )
 
@@ -198,4 +198,35 @@ func (g *group) nextIdle(c *command.Call, idle int64) int64 {
 		}
 	}
 	return math.MaxInt64
+}
+
+// estimateDelivery implements Wait.ReplyBytes. It multiplies the number of entries by the size of the
+// first or the last one, whichever is larger.
+func estimateDelivery(c *command.Call) (bytes int) {
+	var r streamRead
+	if r.parse(c.Args) != nil {
+		return 0
+	}
+	sources, _ := r.open(c)
+	for i := range sources {
+		x := &sources[i]
+		first, _ := x.after.next()
+		from, to := x.stream.between(first, maxStreamID)
+		var owner *consumer
+		if !x.new {
+			owner = x.group.consumer(r.consumer)
+			to = from
+		}
+		entries := to - from
+		if x.claims || owner != nil {
+			begin, end := x.group.positions(owner, streamID{}, maxStreamID)
+			entries += end - begin
+		}
+		entries = limitEnd(0, limitEnd(0, entries, r.count), r.quota.entries)
+		if entries > 0 && x.stream.Len() > 0 {
+			size := func(i int) int { return x.stream.replyBytes(x.stream.At(min(i, x.stream.Len()-1))) }
+			bytes += entries * max(size(from), size(from+entries-1))
+		}
+	}
+	return bytes
 }
