@@ -63,8 +63,9 @@
 // connection that exceeds a limit is closed, and the server logs which limit it was.
 //
 // All memory used by connections and scripts is charged to a single budget, which is set by
-// buffer-limit (buffers.go). Each request is charged before it is executed (memory.go), and it
-// waits if its reply would not fit (backpressure.go). The fixed cost of a connection is charged to
+// buffer-limit. Each request is charged before it is executed (memory.go), and it waits and runs
+// again if its lease cannot grow (retry.go). Input that does not fit evicts a larger connection
+// (reclaimer.go). The fixed cost of a connection is charged to
 // the client state pool (connections.go).
 //
 // # Concurrency
