@@ -1,6 +1,7 @@
 package request
 
 import (
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -22,9 +23,9 @@ func (e *LeaseError) Error() string { return errSenderShort.Error() }
 func (e *LeaseError) Unwrap() error { return errSenderShort }
 
 // CheckLease returns a *LeaseError if the sender cannot hold a reply of the given size. It must be
-// called before the request has any effect. A sender can always hold PromptReplyBytes.
+// called before the request has any effect. A sender can always hold budget.Prompt.
 func (o *Options) CheckLease(replyBytes int) error {
-	if o.ReplyLease == 0 || int64(replyBytes) <= max(o.ReplyLease, PromptReplyBytes) {
+	if o.ReplyLease == 0 || int64(replyBytes) <= max(o.ReplyLease, budget.Prompt) {
 		return nil
 	}
 	return &LeaseError{Need: replyBytes}

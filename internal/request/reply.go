@@ -64,8 +64,6 @@ type Reply struct {
 	// Runs describes the execution for the slow log. It is zero if another node executed the
 	// request.
 	Runs Runs
-	// Charged is the number of bytes of W that have been charged with Client.ChargeOutput.
-	Charged int
 	// Pooled is set if W.Buf came from package buffers and the backend keeps no reference to it.
 	// The session then returns the buffer to the pool once the reply is in the output.
 	Pooled bool
@@ -97,42 +95,6 @@ func (r *Reply) Done() { r.Owner.Deliver() }
 // SmallReplyBytes is the size up to which a deferred reply is not charged separately, because the
 // charge for its request already covers it.
 const SmallReplyBytes = 1 << 10
-
-// PromptReplyBytes is the reply size up to which a read is never delayed by a shortage of buffer
-// memory.
-const PromptReplyBytes = budget.Prompt
-
-// MaxBufferWait is how long a request waits for buffer memory before it fails without being
-// executed. Clients that have stopped reading are disconnected much sooner, so only clients that
-// read slowly can cause this.
-const MaxBufferWait = 30 * time.Second
-
-// Charge counts a large deferred reply against buffer-limit. This is necessary because many such
-// replies can accumulate before the first one is sent.
-func (r *Reply) Charge(client Client) {
-	if r.W.Lease() != nil {
-		r.W.Charge()
-	} else if len(r.W.Buf) > SmallReplyBytes {
-		client.ChargeOutput(&r.Charged, cap(r.W.Buf))
-	}
-}
-
-// ListingFits reports whether there is currently enough buffer memory for a key listing of the
-// given size.
-func ListingFits(client Client, bytes int) bool {
-	return bytes <= PromptReplyBytes || !client.ReplyMustWait(bytes)
-}
-
-// ChargeListing is like Charge, but for a read-only request whose reply size was not known in
-// advance, such as KEYS. If the buffers are full, it replaces a large reply with ErrBuffersFull.
-// A reply for which the memory has already been charged is always kept.
-func (r *Reply) ChargeListing(client Client) {
-	if len(r.W.Buf) > r.Charged && !ListingFits(client, len(r.W.Buf)) {
-		r.W.Buf = nil
-		r.Err = ErrBuffersFull
-	}
-	r.Charge(client)
-}
 
 // MarkUnrecorded tells a native client that this reply was not stored. Normally, the server stores
 // a write's reply under the client's idempotency key, so that every retry receives the same reply.
@@ -175,13 +137,13 @@ func (r *Reply) SetRejection(err error, isCommand, hasKey bool) {
 const busyRetryMs = 5
 
 // BeginLimit limits the next reply written to w to the given number of bytes. The limit applies
-// until EndLimit is called. account may be nil.
-func BeginLimit(w *resp.Writer, l *resp.Limit, bytes int64, account resp.Account) {
-	*l = resp.Limit{Bytes: int(max(bytes, 0)), Account: account}
+// until EndLimit is called.
+func BeginLimit(w *resp.Writer, l *resp.Limit, bytes int64) {
+	*l = resp.Limit{Bytes: int(max(bytes, 0))}
 	w.BeginLimit(l)
 }
 
-// EndLimit removes the limit set by BeginLimit. If the reply exceeded the limit, or the account
+// EndLimit removes the limit set by BeginLimit. If the reply exceeded the limit, or the lease
 // could not provide the memory, it writes an error in place of the reply.
 func EndLimit(w *resp.Writer, l *resp.Limit) {
 	size, complete := w.EndLimit()

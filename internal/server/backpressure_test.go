@@ -102,7 +102,7 @@ func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 		values += strings.Count(c.Ready(), fmt.Sprintf("$%d\r\n", size))
 	}
 	if held := h.Server.Buffers.Leased(); held != 0 {
-		t.Errorf("Unsent = %d bytes after all replies were read, want 0", held)
+		t.Errorf("Leased() = %d bytes after all replies were read, want 0", held)
 	}
 
 	h.Server.Limits.MaxFrame = 1 << 20 // the old values within a single reply are bounded too

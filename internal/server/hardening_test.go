@@ -342,17 +342,22 @@ func TestLimits_UnreadRepliesAreBounded(t *testing.T) {
 	a := h.Connect()
 	b := h.Connect()
 	small := h.Connect()
-	// ChargeOutput sets the amount of a client's unsent output. CheckOutput enforces the limits,
+	// hold sets the amount of a client's unsent output. CheckOutput enforces the limits,
 	// and its second argument reports whether the client has read anything since the previous call.
 	var heldA, heldB, heldSmall int
-	a.Session.ChargeOutput(&heldA, 7*mib)
+	hold := func(c *harness.Conn, held *int, bytes int) {
+		lease := c.Session.Account.Lease()
+		lease.Force(bytes - *held)
+		*held = bytes
+	}
+	hold(a, &heldA, 7*mib)
 	if a.Session.CheckOutput(heldA, false); a.Session.Closing() {
 		t.Error("a client below output-limit was closed")
 	}
 	// The clients now hold 16 MiB in total, which exceeds buffer-limit. None has stalled yet, so
 	// none may be closed.
-	b.Session.ChargeOutput(&heldB, 9*mib)
-	small.Session.ChargeOutput(&heldSmall, 100)
+	hold(b, &heldB, 9*mib)
+	hold(small, &heldSmall, 100)
 	if small.Session.CheckOutput(heldSmall, false); small.Session.Closing() {
 		t.Error("a client was closed because of other clients' unread replies")
 	}
@@ -370,12 +375,12 @@ func TestLimits_UnreadRepliesAreBounded(t *testing.T) {
 			t.Errorf("client holding %d bytes: closed = %v, want %v", c.Session.Account.Held(), got, want)
 		}
 	}
-	b.Session.ChargeOutput(&heldB, 0)
-	a.Session.ChargeOutput(&heldA, 10*mib+1)
+	hold(b, &heldB, 0)
+	hold(a, &heldA, 10*mib+1)
 	if a.Session.CheckOutput(heldA, true); !a.Session.Closing() {
 		t.Error("a client one byte over output-limit was not closed")
 	}
-	a.Session.ChargeOutput(&heldA, 0)
+	hold(a, &heldA, 0)
 
 	// A client with little unread output is closed only after 30s without reading.
 	slow := h.Connect()

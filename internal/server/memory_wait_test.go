@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -91,6 +92,43 @@ func TestServerCommand_StopsWaitingWhenItsConnectionCloses(t *testing.T) {
 	suite.Eventually(t, "the wait to end", func() bool { return h.Server.Buffers.Waiting() == 0 })
 	release()
 	suite.Eventually(t, "the memory to be released", func() bool { return h.Server.Buffers.Leased() == 0 })
+}
+
+func TestNativeRequest_WaitsForMemoryWithoutHoldingUpOthers(t *testing.T) {
+	const size, gets = 600 << 10, 10
+	h := harness.New(t, smallBuffers())
+	h.Connect().SetLarge("k", size)
+	n := h.ConnectNative()
+	release := holdReplies(h)
+	for i := range uint32(gets) {
+		n.Session.Input(harness.Frame(100+i, wire.OpGet, 0, []byte("k")))
+	}
+	awaitWaiters(t, n, gets)
+	harness.WantReply(t, "a small GET", n.One(n.TryRequest(wire.Request{Op: wire.OpGet, Body: []byte("x")})),
+		wire.NotFound, "")
+	hurried := wire.Request{Op: wire.OpGet, Body: []byte("k"), Flags: wire.FlagDeadline, DeadlineMs: 100}
+	replies := n.TryRequest(hurried)
+	collect := func(total int) {
+		suite.Eventually(t, "the replies", func() bool {
+			n.Poll()
+			replies = append(replies, n.Frames()...)
+			return len(replies) == total
+		})
+	}
+	collect(1)
+	if status := replies[0].Status; status != wire.Busy && status != wire.Timeout {
+		t.Errorf("a GET with a deadline ended with %v, want Busy", status)
+	}
+	release()
+	collect(1 + gets)
+	for _, r := range replies[1:] {
+		if r.Status != wire.OK || len(r.Body) < size {
+			t.Errorf("GET %d ended with %v and %d bytes, want the value", r.ID, r.Status, len(r.Body))
+		}
+	}
+	if leased := h.Server.Buffers.Leased(); leased != 0 {
+		t.Errorf("%d bytes are still leased, want 0", leased)
+	}
 }
 
 func TestGet_TouchesNoLeaseWhileOthersWait(t *testing.T) {

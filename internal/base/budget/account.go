@@ -80,9 +80,6 @@ func (a *Account) TakeFromLeases(n int) bool {
 // Leased returns the part of Held that belongs to leases.
 func (a *Account) Leased() int64 { return a.leased.Load() }
 
-// AddLeased is lend for callers that have no Lease yet.
-func (a *Account) AddLeased(n int) { a.lend(n) }
-
 // lend changes the bytes that the account's leases hold by n.
 func (a *Account) lend(n int) { a.lendFrom(n, false) }
 

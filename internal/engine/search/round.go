@@ -242,7 +242,7 @@ func (c *search) round(ctx context.Context, action action, pause uint64) error {
 	switch action {
 	case actionRows, actionPage:
 		var limit resp.Limit
-		request.BeginLimit(c.w, &limit, r.limits.Reply, nil)
+		request.BeginLimit(c.w, &limit, r.limits.Reply)
 		defer request.EndLimit(c.w, &limit)
 		if action == actionPage {
 			return c.writeNextPage(r)

@@ -128,6 +128,14 @@ func (w *Writer) Handover(to *budget.Lease) {
 	}
 }
 
+// Adopt replaces the buffer of w, which must be empty, with the buffer of from and its charge.
+func (w *Writer) Adopt(from *Writer) {
+	w.charged += from.charged
+	from.Handover(w.lease)
+	w.Buf = from.Buf
+	from.Buf = nil
+}
+
 // grow makes room for n more bytes, in a buffer that need not become larger than most. If the
 // memory is refused, it counts the bytes as missing and returns false.
 func (w *Writer) grow(n, most int) bool {

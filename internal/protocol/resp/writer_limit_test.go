@@ -19,19 +19,6 @@ func writeSample(w *Writer, values int) {
 	}
 }
 
-// testAccount is a fake memory account that grants bytes up to a fixed total.
-type testAccount struct{ held, limit int }
-
-func (a *testAccount) Take(n int) bool {
-	if a.held+n > a.limit {
-		return false
-	}
-	a.held += n
-	return true
-}
-
-func (a *testAccount) Give(n int) { a.held -= n }
-
 // A reply that is exactly as large as the limit is kept. With any smaller limit, the reply is
 // discarded, but its full size is still reported and the buffer stays close to the limit.
 func TestLimit_KeepsAReplyThatFitsExactly(t *testing.T) {
@@ -61,22 +48,5 @@ func TestLimit_KeepsAReplyThatFitsExactly(t *testing.T) {
 					proto, limit, largest)
 			}
 		}
-	}
-}
-
-// A 1 MB reply is within the size limit but exceeds the 300 KB account. The buffer must never
-// outgrow the amount charged, and EndLimit must discard the reply and refund the charge.
-func TestLimit_ChargesTheAccountBeforeAllocating(t *testing.T) {
-	account := &testAccount{limit: 300_000}
-	w := Writer{Proto: 2}
-	w.BeginLimit(&Limit{Bytes: 1 << 30, Account: account})
-	writeSample(&w, 1000)
-	if account.held < cap(w.Buf) {
-		t.Errorf("the account was charged %d bytes, want at least the buffer's capacity of %d",
-			account.held, cap(w.Buf))
-	}
-	if _, complete := w.EndLimit(); complete || account.held != 0 {
-		t.Errorf("after EndLimit, complete = %v and the account holds %d bytes, want false and 0",
-			complete, account.held)
 	}
 }

@@ -116,7 +116,6 @@ func (f *call) resumeLocally() (complete bool) {
 		f.Members[0].Reply.Hits += out.Hits
 		f.Members[0].Reply.Misses += out.Misses
 	}
-	f.conn.client.ChargeOutput(&out.Charged, 0)
 	f.runs = out.Runs
 	f.reply = out.Head
 	f.reply.Body = out.W.Buf

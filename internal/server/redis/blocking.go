@@ -155,7 +155,11 @@ func (b *blocked) handleEvents() {
 	// An attempt still has to be retried, so the keys may not be empty. Postpone the timeout.
 	if b.retry && !b.done && events&eventTimeout != 0 {
 		events &^= eventTimeout
-		time.AfterFunc(session.RetryDelay, func() { b.signal(eventTimeout) })
+		if b.s.conn.Memory.IsWaiting() {
+			b.deferred = eventTimeout // until the queue wakes the command
+		} else {
+			time.AfterFunc(session.RetryDelay, func() { b.signal(eventTimeout) })
+		}
 	}
 	// Any other event, such as a hang-up, ends the command anyway.
 	if events&^eventWoken == eventTimeout && !b.foundNothing && !b.attempting && !b.done {
@@ -274,11 +278,10 @@ func (b *blocked) attempt() (again bool) {
 		s.conn.Request.Tracker = tracked
 		s.conn.InvalidateRequest()
 	}
-	s.scratch = resp.Writer{Proto: s.out.Proto}
 	// Require a new read barrier, since the barrier of an earlier attempt does not cover writes
 	// made after it.
 	s.conn.RequireNewReadBarrier()
-	pending := s.conn.Execute(&s.conn.Request, &s.scratch)
+	pending := s.conn.Execute(&s.conn.Request, s.newScratch())
 	b.waiter.Attempted()
 	if pending == nil {
 		return b.handleReply(&s.conn.Reply)
@@ -322,7 +325,12 @@ func (b *blocked) handleReply(reply *request.Reply) (again bool) {
 		b.foundNothing = b.foundNothing || len(b.attempted) == len(b.args)
 		return true
 	default:
-		b.pending.Buf.Raw(body)
+		if reply.W == &b.s.scratch {
+			b.pending.Buf.Adopt(reply.W)
+			b.pending.Reply.Unshared = true
+		} else {
+			b.pending.Buf.Raw(body)
+		}
 		b.finish(request.CountError(body) == 0)
 	}
 	return false

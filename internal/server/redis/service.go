@@ -81,6 +81,7 @@ func NewService(shared *session.Shared) *Service {
 // encodes the replies.
 func (s *Service) NewFrontEnd(conn *session.Session) session.FrontEnd {
 	front := &frontEnd{conn: conn, out: &conn.Out, shared: conn.Shared, service: s}
+	front.scratchLease = conn.Account.Lease()
 	front.Limit = s.process.Databases
 	front.setParserLimits()
 	return front

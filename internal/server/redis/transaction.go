@@ -299,7 +299,7 @@ func handleExec(s *frontEnd, cmd call) {
 // length at that point.
 func (s *frontEnd) replyInOrder(spec *command.Spec, write func(start int)) {
 	if s.hasPending() {
-		s.enqueueDone(spec, nil, write)
+		s.enqueueDone(spec, write)
 	} else {
 		write(len(s.out.Buf))
 	}

@@ -21,16 +21,6 @@ func (e *OutputError) Error() string {
 	return e.text + ": read replies while sending commands, or use shorter pipelines"
 }
 
-// ChargeOutput changes the charge for a piece of unsent output from *charged to size bytes, and
-// stores the new value in *charged. It updates both the session's account and the server-wide
-// total.
-func (s *Session) ChargeOutput(charged *int, size int) {
-	if *charged != size {
-		s.Account.AddLeased(size - *charged)
-		*charged = size
-	}
-}
-
 // CheckOutput closes the connection if the client has left too much output unread, and maintains
 // the timestamp for write-timeout. unsent is the size of the unsent output, and progress reports
 // whether the client has read anything since the previous call.

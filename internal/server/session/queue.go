@@ -37,8 +37,6 @@ type PendingReply struct {
 	cost        int  // memory charged for the request; see Charge
 	queuedBytes int  // size of the reply while it waits behind earlier ones
 	parked      int  // its memory during that time
-	reserved    int  // the part of estimate that has been charged
-	estimate    int  // expected size of the reply; see admitWrite
 	Began       time.Time
 	parent      *metrics.Parent // trace that the command belongs to
 	SlowArgs    []string        // the request's arguments for SLOWLOG, or nil if not recorded
@@ -70,7 +68,7 @@ func (w *PendingReply) Deliver() { w.s.Link.Deliver(w) }
 // reset prepares a pending reply for the next request.
 func (w *PendingReply) reset() {
 	buf := w.Buf.Buf[:0]
-	*w = PendingReply{s: w.s, Note: w.Note, estimate: noEstimate, lease: w.s.Account.Lease()}
+	*w = PendingReply{s: w.s, Note: w.Note, lease: w.s.Account.Lease()}
 	w.Buf = resp.NewWriter(w.s.Out.Proto, &w.lease)
 	w.Buf.Buf = buf
 	w.Reply.W = &w.Buf
@@ -195,8 +193,6 @@ func (s *Session) endPending(w *PendingReply) {
 	q.parked -= w.parked
 	s.switched = s.switched && q.Open > 0
 	s.Shared.Stats.InFlight.Add(-1)
-	s.ChargeOutput(&w.Reply.Charged, 0)
-	s.reserve(w, 0)
 	w.Charge(-w.cost)
 	if w.lease.Active() {
 		w.lease.Close()
@@ -259,8 +255,7 @@ func (s *Session) receive(w *PendingReply) {
 // The caller must call Drain afterward.
 func (s *Session) MarkDone(w *PendingReply) {
 	w.Done = true
-	s.checkEstimate(w.estimate, len(w.Buf.Buf))
-	if len(w.Buf.Buf) > request.SmallReplyBytes && w.Reply.Charged == 0 && w != s.Queue.Head && w.lease.Used() == 0 {
+	if len(w.Buf.Buf) > request.SmallReplyBytes && w != s.Queue.Head && w.lease.Used() == 0 {
 		w.Buf.Charge()
 	}
 	if w.lease.Spare() > 0 && !w.Reply.InOrder {
@@ -303,10 +298,15 @@ func (s *Session) chargeQueuedReply(w *PendingReply) {
 	}
 	w.queuedBytes = len(w.Buf.Buf)
 	s.Queue.QueuedBytes += w.queuedBytes
-	w.parked = w.lease.Held() + w.Reply.Charged
+	s.Park(w)
+	s.limitOutput(s.Queue.QueuedBytes)
+}
+
+// Park records that the finished reply w keeps its memory until the earlier requests have finished.
+func (s *Session) Park(w *PendingReply) {
+	w.parked = w.lease.Held()
 	s.Queue.parked += w.parked
 	s.reportParked()
-	s.limitOutput(s.Queue.QueuedBytes)
 }
 
 // reportParked tells the budget how much memory is stuck behind the first pending request, which may

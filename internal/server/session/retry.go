@@ -79,7 +79,7 @@ func (m *Memory) BeginAttempt() error {
 
 func (m *Memory) resume() error {
 	r := m.retry
-	if r.state.Load() == retryWaits { // something other than the queue has woken the request
+	if m.IsWaiting() { // something other than the queue has woken the request
 		return budget.Short{Need: r.need}
 	}
 	m.retry = nil
@@ -116,18 +116,19 @@ const RetryDelay = time.Millisecond
 // has just failed (see request.MustRetry) can be repeated.
 func (m *Memory) WhenRetryable(wake func()) {
 	if m.retry == nil || m.retry.need == 0 {
-		m.session.AfterBusy(wake)
+		time.AfterFunc(RetryDelay, wake)
 		return
 	}
 	m.retry.Await(2*budget.MaxWait, wake) // the queue's own deadline comes first
 }
 
+// IsWaiting reports whether a request is in the queue for memory.
+func (m *Memory) IsWaiting() bool { return m.retry != nil && m.retry.state.Load() == retryWaits }
+
 // TakeRetry removes and returns the Retry that the latest attempt has left, or nil if there is none.
 func (m *Memory) TakeRetry() *Retry {
 	r := m.retry
-	if r != nil {
-		m.retry = nil
-	}
+	m.retry = nil
 	return r
 }
 

@@ -77,12 +77,6 @@ type Session struct {
 	waitsForUnpause bool   // the next request is blocked by CLIENT PAUSE
 
 	flow
-	// delay describes the request that is waiting for buffer memory, if any. See backpressure.go.
-	delay struct {
-		since   int64        // first attempt, in Unix milliseconds; 0 if none is waiting
-		bytes   atomic.Int64 // expected size of the reply
-		isWrite bool
-	}
 
 	// Execution: data requests go to Backend.
 

@@ -3,7 +3,6 @@ package session
 import (
 	"context"
 	"net/netip"
-	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/script"
@@ -28,9 +27,6 @@ type Shared struct {
 	NewRESP, NewNative func(*Session) FrontEnd
 	DescribeClient     func(*Session) string // returns a CLIENT LIST line
 
-	bufferQueue      bufferQueue
-	reserved         atomic.Int64 // the sum of PendingReply.reserved
-	underestimatedAt atomic.Int64 // in Unix milliseconds; see checkEstimate
 }
 
 // NewShared creates the shared state for one server's sessions. redisVersion is the Redis version

@@ -15,7 +15,6 @@ package enginetest
 
 import (
 	"bytes"
-	"context"
 	"testing"
 	"time"
 
@@ -212,10 +211,5 @@ func (deliver deliverFunc) Deliver() { deliver() }
 
 func (c *Client) State() *request.ClientState                          { return &c.state }
 func (c *Client) Lease() *budget.Lease                                 { return &c.lease }
-func (c *Client) Take(n int) bool                                      { return c.Account.Take(n) }
-func (c *Client) Give(n int)                                           { c.Account.Give(n) }
-func (*Client) ChargeOutput(*int, int)                                 {}
-func (*Client) ReplyMustWait(int) bool                                 { return false }
-func (*Client) AwaitBuffers(context.Context, int, *int) bool           { return true }
 func (*Client) CountCalls(*command.Spec, uint64, uint64, []byte, bool) {}
 func (*Client) CurrentUser() *auth.User                                { return auth.Everybody() }

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -95,7 +96,7 @@ func (p *Pipeline) prefersLeader(r *request.Request) bool {
 		return false
 	}
 	isAlone := p.reads.lastRequests == 1 && p.reads.requests == 0
-	if !isAlone || !needsNoCall(r) || r.Level > wire.Lease || p.load.window.Largest > request.PromptReplyBytes {
+	if !isAlone || !needsNoCall(r) || r.Level > wire.Lease || p.load.window.Largest > budget.Prompt {
 		return false
 	}
 	to := routeOf(r, p.env.Slots())
