@@ -266,3 +266,46 @@ func TestRouter_NodeCountsTheCommandsInsideEnvelopes(t *testing.T) {
 	direct.Want(resptest.Contains("errorstat_SOLDOUT:count=1"), "INFO errorstats")
 	direct.Want(resptest.Contains("errorstat_WRONGTYPE:count=1"), "INFO errorstats")
 }
+
+// The router has memory for only a few of these replies, and cannot discard them. The node must reject
+// the writes until the router has reserved the memory, and then execute each of them once and in order.
+func TestRouter_ResendsWritesWhoseRepliesDoNotFit(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		const clients, bufferLimit = 16, 8 << 20
+		r := startRealRouter(t, []string{vegadbtest.Start(t).Addr()}, func(s *config.Router) {
+			s.Front.MaxValueBytes = 1 << 20
+			s.Front.OutputLimit = 4 << 20
+			s.Front.BufferLimit = bufferLimit
+		})
+		const script = "return{redis.call('INCR',KEYS[1]),redis.call('GET',KEYS[2])}"
+		large := strings.Repeat("\x00", 999_999) + "y"
+		setup := r.dial()
+		setup.Want(len(large), "SETRANGE large 999999 y")
+		var conns []*resptest.Client
+		for i := range clients {
+			setup.Want(1, fmt.Sprint("COPY large job", i))
+			conns = append(conns, r.dial())
+		}
+		for i, c := range conns {
+			incr := fmt.Sprint("INCR count", i)
+			c.SendAll(fmt.Sprintf("EVAL %q 2 count%d large", script, i), incr,
+				"MULTI", incr, "GET large", "EXEC", fmt.Sprint("GETDEL job", i), incr)
+		}
+		time.Sleep(time.Second)
+		if used := r.Server().Stats.Snapshot().OutputBytes; used > bufferLimit {
+			t.Errorf("the router holds %d bytes of replies, want at most %d", used, bufferLimit)
+		}
+		var readers sync.WaitGroup
+		for i, c := range conns {
+			readers.Go(func() {
+				for _, want := range []string{"[1 " + large + "]", "2", "OK", "QUEUED", "QUEUED", "[3 " + large + "]", large, "4"} {
+					if got := c.Next(); got != want {
+						t.Errorf("client %d received %.20q, want %.20q", i, got, want)
+					}
+				}
+			})
+		}
+		readers.Wait()
+	})
+}

@@ -15,7 +15,7 @@ import (
 //
 //	EVAL ...   lease 16 KiB    ─▶ the leader runs the script on copies, and rejects it: 1 MB needed
 //	                              the call waits in the server's queue for memory, holding nothing
-//	EVAL ...   lease 1.1 MB    ─▶ the leader runs it again and commits it
+//	EVAL ...   lease 1 MB      ─▶ the leader runs it again and commits it
 
 // memoryState describes the memory that a call needs for its reply.
 type memoryState struct {
@@ -35,7 +35,7 @@ const inDoubtPoll = time.Second
 // be repeated. The driver then reports forward.Shortage as the result.
 func (c *Call) MayDiscard(bytes int) bool {
 	switch {
-	case c.contents.writes != 0, bytes <= budget.Prompt*len(c.Members):
+	case c.mayWrite(), bytes <= budget.Prompt*len(c.Members):
 		return false
 	case c.AsJob:
 		// Later writes of the stream have been executed if the partition has stored the reply. The
@@ -45,13 +45,17 @@ func (c *Call) MayDiscard(bytes int) bool {
 	return true
 }
 
+// mayWrite reports whether the call may modify data. A read that has been split from a bundle does
+// not, although it has the bundle's contents.writes.
+func (c *Call) mayWrite() bool { return c.contents.writes != 0 && !c.ReadOnly }
+
 // needsLease reports whether the reply may be large, and might have to be kept.
 func (c *Call) needsLease() bool {
-	return (c.contents.writes != 0 || c.AsJob) && !c.contents.onlyShortWrites
+	return (c.mayWrite() || c.AsJob) && !c.contents.onlyShortWrites
 }
 
 // MayHaveWritten reports whether an earlier attempt may have modified data.
-func (c *Call) MayHaveWritten() bool { return c.attempts.isInDoubt && c.contents.writes != 0 }
+func (c *Call) MayHaveWritten() bool { return c.attempts.isInDoubt && c.mayWrite() }
 
 // leaseOf returns the size of the largest reply that the node may produce for the next attempt of a
 // call that is not read-only, or 0 if there is no limit.
@@ -62,15 +66,15 @@ func (p *Pipeline) leaseOf(c *Call) int {
 	}
 	lease := max(p.env.SpareBytes(), budget.Prompt) * len(c.Members)
 	if c.memory.isReserved {
-		lease = max(lease, c.memory.need)
+		// Allow a small overdraft, or a reply that is still growing would be rejected again.
+		lease = max(lease, c.memory.need+c.memory.need/8)
 	}
 	return lease
 }
 
 // recordShortage handles a result with NeededBytes, and arranges the next attempt.
 func (p *Pipeline) recordShortage(c *Call) {
-	// Leave a margin, or a reply that is still growing would be rejected again.
-	c.memory.need = c.Result.NeededBytes + c.Result.NeededBytes/8
+	c.memory.need = c.Result.NeededBytes
 	p.order.hasRejection = true
 	if c.allowance.share > 0 && !c.allowance.hasTurn && !c.MayHaveWritten() {
 		p.emit(AwaitTurn, c, awaitingTurn)

@@ -11,6 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -241,9 +242,15 @@ func (s *simulation) transmit(a *attempt) {
 		result = reply.result
 		observed = reply.observed
 	}
-	if size := len(result.Reply); c.MayDiscard(size) && size > max(c.Need, s.spareBytes) {
+	size := len(result.Reply)
+	mayOverdraw := s.hasOldNodes || c.MayHaveWritten()
+	switch {
+	case size < largeReply, size <= max(c.Need, c.ReplyLimit, s.spareBytes):
+	case c.MayDiscard(size):
 		result = forward.Shortage(size)
 		observed = nil
+	case !mayOverdraw && size > budget.Prompt*len(c.Members):
+		s.t.Fatalf("%s has a reply of %d bytes, but neither a lease nor a reservation", describe(a.members[0]), size)
 	}
 	s.events = append(s.events, func() {
 		if result.Outcome == retry.TimedOutSent {
