@@ -222,7 +222,11 @@ func TestAcrossPartitions_AScriptThatKeepsReplacingAKeyLogsFewOfItsValues(t *tes
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		ctx := t.Context()
-		c := startSharded(t, 2, func(c *vegadb.Config) { c.BufferLimit = 64 << 20 })
+		c := startSharded(t, 2, func(c *vegadb.Config) {
+			c.BufferLimit = 64 << 20
+			c.OutputLimit = 16 << 20
+			c.MaxValueBytes = 1 << 20
+		})
 		keys := []string{c.tag(0) + "from", c.tag(1) + "temporary", c.tag(1) + "kept", c.tag(0) + "result"}
 		value := strings.Repeat("v", 100_000)
 		c.proxy.Set(ctx, keys[0], value, 0)
