@@ -269,8 +269,7 @@ func TestLane_DoesNotWaitForAScriptWithManyArguments(t *testing.T) {
 
 		// While the large script is blocked in PING, a second client's script in the same lane must
 		// still commit.
-		other := &fixture{Runner: f.Runner, client: enginetest.NewClient(f.Dataset)}
-		other.conn = f.Connect(other.client, other.client.Finish)
+		other := f.newClient()
 		other.start(t, other.eval(`return redis.call('SET', KEYS[1], 1)`, "{lane}small"))
 		other.conn.Flush()
 		synctest.Wait()

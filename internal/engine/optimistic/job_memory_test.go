@@ -1,0 +1,248 @@
+package optimistic
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest"
+)
+
+// useUpMemory makes the budget refuse memory for the given time.
+func (f *fixture) useUpMemory(d time.Duration) {
+	account := new(budget.Account)
+	account.Open(f.Buffers)
+	lease := account.Lease()
+	lease.Force(int(f.Buffers.Limit()))
+	time.AfterFunc(d, account.Close)
+}
+
+// newClient returns a fixture for another connection to the same Runner.
+func (f *fixture) newClient() *fixture {
+	other := &fixture{Runner: f.Runner, client: enginetest.NewClient(f.Dataset)}
+	other.conn = f.Connect(other.client, other.client.Finish)
+	return other
+}
+
+// A lineCounter counts the lines that a logger writes.
+type lineCounter struct {
+	mu    sync.Mutex
+	lines int
+}
+
+func (c *lineCounter) Write(line []byte) (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lines++
+	return len(line), nil
+}
+
+// memoryUses are the ways in which a script can need memory. None of them may be affected by pcall.
+var memoryUses = []string{
+	`assert(#redis.pcall('GET', '{k}large') == 200000)`,
+	`assert(#select(2, pcall(string.rep, 'x', 300000)) == 300000)`,
+	`assert(redis.pcall('SETRANGE', '{k}scratch', 200000, 'x') == 200001) redis.call('DEL', '{k}scratch')`,
+	`redis.call('COPY', '{k}large', '{k}copy') assert(#redis.pcall('GETDEL', '{k}copy') == 200000)`,
+	`assert(#redis.pcall('MGET', '{k}large', '{k}large') == 2)`,
+	``,
+}
+
+// randomJob returns a script or transaction that increments the given counter and a shared one, and
+// replies with the counter's new value first. Its PINGs may use up the memory.
+func (f *fixture) randomJob(rng *rand.Rand, counter string, mayBeTransaction bool) (r *request.Request, logs int) {
+	if mayBeTransaction && rng.IntN(2) == 0 {
+		return f.client.Request("INCR "+counter, "PING", "GET {k}large", "INCR {k}total", "PING", "GET {k}large"), 0
+	}
+	steps := []string{`n = redis.call('INCR', KEYS[1])`, `redis.call('INCR', '{k}total')`, `redis.call('PING')`,
+		`redis.log(redis.LOG_WARNING, 'once')`, memoryUses[rng.IntN(len(memoryUses))]}
+	rng.Shuffle(len(steps), func(i, j int) { steps[i], steps[j] = steps[j], steps[i] })
+	source := fmt.Sprintf("local n %s return {n, ('x'):rep(%d)}", strings.Join(steps, " "), rng.IntN(2)*40_000)
+	return f.eval(source, counter), 1
+}
+
+// Several connections send jobs that share keys, while memory runs out at random points of their runs.
+// Every job must take effect exactly once, in the order of its connection, and leave nothing charged.
+func TestJob_TakesEffectOnceAndInOrderIfMemoryIsRefused(t *testing.T) {
+	const connections, rounds = 4, 6
+	for seed := range uint64(3) {
+		inBothModes(t, func(t *testing.T, f *fixture) {
+			enginetest.Write(t, f.Dataset, "SETRANGE {k}large 199999 x")
+			logged := new(lineCounter)
+			f.Logger = slog.New(slog.NewTextHandler(logged, nil))
+			var mu sync.Mutex // guards the variables below
+			shortages := rand.New(rand.NewPCG(seed, connections))
+			var jobs, logs, runs int
+			f.onPing = func() {
+				mu.Lock()
+				defer mu.Unlock()
+				if shortages.IntN(4) == 0 {
+					f.useUpMemory(time.Duration(shortages.IntN(50)) * time.Millisecond)
+				}
+			}
+			var clients sync.WaitGroup
+			for number := range uint64(connections) {
+				clients.Go(func() {
+					c := f.newClient()
+					rng := rand.New(rand.NewPCG(seed, number))
+					// In a cluster, the last connection's jobs use two-phase commit.
+					spans := f.Clustered && number == connections-1
+					counter := fmt.Sprint("{k}", number)
+					if spans {
+						counter = "elsewhere"
+					}
+					sent := 0
+					for range rounds {
+						// Only scripts in one partition can be pipelined.
+						depth := 1
+						if !spans {
+							depth += rng.IntN(4)
+						}
+						for range depth {
+							r, lines := c.randomJob(rng, counter, depth == 1)
+							if spans {
+								_ = c.conn.Enqueue(r, Target{Route: *c.client.Route(r), Scope: Coordinated})
+							} else {
+								c.start(t, r)
+							}
+							mu.Lock()
+							jobs++
+							logs += lines
+							mu.Unlock()
+						}
+						c.conn.Flush()
+						for range depth {
+							out := c.client.Next()
+							sent++
+							_, reply, _ := strings.Cut(string(out.W.Buf), "\r\n")
+							if out.Err != nil || !strings.HasPrefix(reply, fmt.Sprintf(":%d\r\n", sent)) {
+								t.Errorf("seed %d: job %d of %s returned %.200q and %v", seed, sent, counter, out.W.Buf, out.Err)
+							}
+							if held := out.Lease.Held(); held != out.W.Charged() {
+								t.Errorf("seed %d: a finished job holds %d bytes, but its reply only %d", seed, held, out.W.Charged())
+							}
+							out.Lease.Close()
+							mu.Lock()
+							runs += out.Runs.Count
+							mu.Unlock()
+						}
+					}
+				})
+			}
+			clients.Wait()
+			time.Sleep(time.Second)
+			if total, _ := enginetest.Lookup(f.Dataset, "{k}total"); total != fmt.Sprint(jobs) || logged.lines != logs {
+				t.Errorf("seed %d: %d jobs took effect %s times and logged %d of %d lines", seed, jobs, total, logged.lines, logs)
+			}
+			if runs <= jobs || f.Buffers.Leased() != 0 || f.Buffers.Waiting() != 0 {
+				t.Errorf("seed %d: %d jobs ran %d times, and left %d bytes leased and %d requests waiting",
+					seed, jobs, runs, f.Buffers.Leased(), f.Buffers.Waiting())
+			}
+		})
+	}
+}
+
+const incrementAndRead = `local n = redis.call('INCR', KEYS[1]); redis.call('PING')
+	return n + #redis.call('GET', '{k}large') - 200000`
+
+// The job has reserved its key after two conflicts when it is refused memory.
+func TestJob_HoldsNothingWhileItWaitsForMemory(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f *fixture) {
+		enginetest.Write(t, f.Dataset, "SETRANGE {k}large 199999 x")
+		rival := f.client.Request("INCR k")
+		f.onPing = func() {
+			if !f.Reserves(rival) {
+				enginetest.Write(t, f.Dataset, "INCR k")
+				return
+			}
+			f.onPing = func() {}
+			f.useUpMemory(4 * scriptTimeout)
+		}
+		f.start(t, f.eval(incrementAndRead, "k"))
+		f.conn.Flush()
+		time.Sleep(time.Second)
+		if held := f.client.Account.Held(); held != 0 || f.Reserves(rival) || f.Buffers.Waiting() != 1 {
+			t.Errorf("%d jobs wait and hold %d bytes, and the key is reserved: %v; want 1, 0 and false",
+				f.Buffers.Waiting(), held, f.Reserves(rival))
+		}
+		other := f.newClient()
+		other.start(t, other.eval(`return redis.call('INCR', KEYS[1])`, "k"))
+		if got := other.next(); got != ":3" {
+			t.Errorf("another connection's script returned %q, want 3", got)
+		}
+		if got := f.next(); got != ":4" {
+			t.Errorf("the script that waited returned %q, want 4", got)
+		}
+	})
+}
+
+func TestJob_FailsWithoutEffectIfItsWaitForMemoryEnds(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f *fixture) {
+		enginetest.Write(t, f.Dataset, "SETRANGE {k}large 199999 x")
+		f.onPing = func() {}
+		f.useUpMemory(2 * budget.MaxWait)
+		for _, test := range []struct {
+			native, closes bool
+			want           time.Duration
+		}{{want: budget.MaxWait}, {native: true, want: time.Second}, {closes: true}} {
+			c := f.newClient()
+			r := c.eval(incrementAndRead, "k")
+			r.Native = test.native
+			began := time.Now()
+			c.start(t, r)
+			c.conn.Flush()
+			synctest.Wait()
+			if test.closes {
+				c.conn.Close()
+				c.client.Account.Close()
+			}
+			out := c.client.Next()
+			value, _ := enginetest.Lookup(f.Dataset, "k")
+			if took := time.Since(began); !errors.Is(out.Err, budget.ErrWaited) || took != test.want || value != "" {
+				t.Errorf("%+v: the job ended with %v after %v, and left the value %q", test, out.Err, took, value)
+			}
+		}
+	})
+}
+
+// A proxy repeats a rejected job with the same idempotency key. Once it has been executed, every retry
+// receives the stored reply, however small its lease is.
+func TestJob_IsRejectedBeforeItsCommitIfTheSenderCannotHoldTheReply(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f *fixture) {
+		r := f.eval(`return ('x'):rep(100000 * redis.call('INCR', KEYS[1]))`, "k")
+		r.Native = true
+		r.Retryable = true
+		r.Session.Seq = 1
+		binary.BigEndian.PutUint64(r.Session.ID[:], uint64(r.Now))
+		const replyBytes = len("$100000\r\n\r\n") + 100_000
+		for _, test := range []struct {
+			lease, wantNeed, wantBytes int
+			wantValue                  string
+		}{
+			{lease: replyBytes - 1, wantNeed: replyBytes},
+			{lease: replyBytes, wantBytes: replyBytes, wantValue: "1"},
+			{lease: 1, wantBytes: replyBytes, wantValue: "1"},
+		} {
+			r.ReplyLease = int64(test.lease)
+			f.start(t, r)
+			out := f.client.Next()
+			need := 0
+			if rejected, ok := errors.AsType[*request.LeaseError](out.Err); ok {
+				need = rejected.Need
+			}
+			value, _ := enginetest.Lookup(f.Dataset, "k")
+			if need != test.wantNeed || len(out.W.Buf) != test.wantBytes || value != test.wantValue {
+				t.Errorf("%+v: got %d bytes, the error %v with the need %d, and the value %q",
+					test, len(out.W.Buf), out.Err, need, value)
+			}
+		}
+	})
+}
