@@ -4,7 +4,10 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
@@ -32,16 +35,35 @@ func (b *testBudget) Give(n int)         { b.used -= n }
 
 func TestLoad_RejectsSourceThatNeedsTooMuchMemory(t *testing.T) {
 	budget := &testBudget{limit: 2 << 20}
-	e := New(Options{Budget: budget})
+	e := New(Options{})
 	// Compiling 700 functions exceeds the 2 MiB budget, and compiling 250,000 also exceeds
 	// maxCompileCost.
 	for functions, want := range map[int]error{10: nil, 700: errTestBudget, 250_000: errTooLarge} {
 		source := strings.Repeat("f(function() end) ", functions)
-		if _, err := e.Load(source); !errors.Is(err, want) || budget.used != 0 {
+		if _, err := e.LoadWithin(source, budget); !errors.Is(err, want) || budget.used != 0 {
 			t.Errorf("Load with %d functions returned %v and left %d bytes charged, want %v and 0",
 				functions, err, budget.used, want)
 		}
 	}
+}
+
+func TestLoad_WaitsForMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		buffers := budget.New(func() int64 { return 16 << 20 })
+		e := New(Options{Buffers: buffers})
+		var other budget.Account
+		other.Open(buffers)
+		new(other.Lease()).Force(16 << 20)
+		time.AfterFunc(time.Second, other.Close)
+		began := time.Now()
+		_, err := e.Load(strings.Repeat("f(function() end) ", 700))
+		if took := time.Since(began); err != nil || took != time.Second || buffers.Used() != 0 {
+			t.Errorf("Load returned %v after %v and left %d bytes charged, want nil after 1s", err, took, buffers.Used())
+		}
+		if _, err := e.Load(strings.Repeat("f(function() end) ", 7000)); !errors.Is(err, budget.ErrTooLarge) {
+			t.Errorf("Load of a script that can never fit returned %v, want ErrTooLarge", err)
+		}
+	})
 }
 
 func TestLoadString_IsChargedInFullIfTheLimitWasRaised(t *testing.T) {

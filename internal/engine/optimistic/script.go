@@ -128,7 +128,10 @@ func (ws *workspace) compile(source []byte) (*script.Script, error) {
 	if ws.supervisor.beforeSideEffect() != nil || !ws.supervisor.MayContinue(compileSteps*len(source)) {
 		return nil, ws.abortErr
 	}
-	s, err := ws.runner.Scripts.Load(string(source))
+	s, err := ws.runner.Scripts.LoadWithin(string(source), ws.scriptInput.Budget)
+	if errors.Is(err, errShort) {
+		return nil, errShort
+	}
 	if err != nil {
 		return nil, request.ScriptError(err)
 	}

@@ -132,7 +132,10 @@ func (s *frontEnd) reachesOthers(spec *command.Spec) bool {
 // broadcast executes a broadcast command on behalf of the client. finish, if not nil,
 // post-processes the reply (see replyNote).
 func (s *frontEnd) broadcast(cmd call, finish func(start int)) {
-	if s.reachesOthers(cmd.spec) {
+	// Compiling a long script may have to wait for memory.
+	const shortScriptBytes = 1 << 10
+	mayWait := cmd.spec.Tag == command.TagScriptLoad && len(cmd.args[2]) > shortScriptBytes
+	if mayWait || s.reachesOthers(cmd.spec) {
 		noteOf(s.broadcastInBackground(cmd)).finish = finish
 		return
 	}

@@ -46,7 +46,7 @@ func NewShared(o Options, redisVersion string) *Shared {
 	s.Admin = Admin{process: p, connections: &s.Connections, access: &s.Access, stats: &s.Stats}
 	s.Scripts = script.New(script.Options{
 		Version: redisVersion, MaxMemory: script.DefaultMaxMemory, IdleVMs: script.Concurrency(),
-		Budget:         compileBudget{s},
+		Buffers:        s.Buffers,
 		CacheBytes:     func() int { return script.CodeBytes(s.Buffers.Base()) },
 		CacheChanged:   s.Buffers.Add,
 		Flushes:        s.ScriptFlushes,
@@ -133,17 +133,3 @@ func (s *Shared) newSession(l Link, from, to netip.AddrPort, traffic *metrics.Co
 	ses.PublishInfo(ClientInfo{Redirect: -1})
 	return ses
 }
-
-// compileBudget is the script.Budget used for compiling scripts. It charges each compilation to a
-// separate account, so that eviction decisions consider only the size of that compilation.
-type compileBudget struct{ srv *Shared }
-
-func (b compileBudget) Take(n int) error {
-	var account budget.Account
-	account.Open(b.srv.Buffers)
-	return b.srv.Reclaimer.Take(&account, n)
-}
-
-func (b compileBudget) TakeSpare(int) bool { return false }
-
-func (b compileBudget) Give(n int) { b.srv.Buffers.Give(n) }
