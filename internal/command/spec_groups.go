@@ -36,6 +36,12 @@ type Costs struct {
 	// they must all reach the same decision about whether the reply fits.
 	ReturnsData bool
 
+	// PopsLast and DefaultCount help to estimate the size of such a reply. PopsLast is set if the
+	// command takes the last elements without an argument that says so, as RPOP does. DefaultCount, if
+	// not 0, is the number of elements that it returns without a COUNT option.
+	PopsLast     bool
+	DefaultCount int
+
 	// Reach, if not nil, states which part of its values a write can return or count as work. It lets
 	// a transaction on a large collection skip a dry run; see Applier.Bound. Because the result decides
 	// whether limits are checked, it must never understate the cost.

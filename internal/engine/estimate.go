@@ -146,8 +146,7 @@ func (e *Engine) bytesReturned(key []byte, c *request.Command) int {
 
 // popsLast reports whether c takes its elements from the end of a list or sorted set.
 func popsLast(c *request.Command) bool {
-	switch c.Spec.Name {
-	case "rpop", "brpop", "rpoplpush", "brpoplpush", "zpopmax", "bzpopmax":
+	if c.Spec.PopsLast {
 		return true
 	}
 	for _, arg := range c.Args[2:] {
@@ -165,7 +164,6 @@ func popsLast(c *request.Command) bool {
 // This is the argument after COUNT if there is one, and otherwise the last argument, as in
 // "LPOP key 10".
 func requestedCount(c *request.Command, kind uint8) int {
-	const autoClaimCount = 100
 	for i, arg := range c.Args[:len(c.Args)-1] {
 		if i > 1 && resp.EqualFold(arg, "count") {
 			n, _ := resp.ParseInt(c.Args[i+1])
@@ -173,8 +171,8 @@ func requestedCount(c *request.Command, kind uint8) int {
 		}
 	}
 	switch {
-	case c.Spec.Name == "xautoclaim":
-		return autoClaimCount
+	case c.Spec.DefaultCount > 0:
+		return c.Spec.DefaultCount
 	case kind == store.KindHash, kind == store.KindStream: // the arguments name the elements
 		return max(len(c.Args)-2, 1)
 	case c.Spec.NeedsLimits(c.Args): // false for LPOP without a count, for example

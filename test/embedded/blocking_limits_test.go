@@ -15,9 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// Checking a few hundred streams takes most of a 1 MiB buffer-limit, so the check fails once other
-// clients occupy the buffers. A blocked command must then fail or time out. If it retried without
-// pausing instead, the simulated clock would never advance, and the test would hang.
+// Checking a few hundred streams takes about as much memory as a 1 MiB buffer-limit allows. A blocked
+// command must time out even though other clients occupy the buffers. If it retried without pausing
+// instead, the simulated clock would never advance, and the test would hang.
 func TestXRead_EndsOnTimeWithoutMemoryToCheckItsStreams(t *testing.T) {
 	t.Parallel()
 	const timeout = time.Second
@@ -63,8 +63,8 @@ func TestXRead_EndsOnTimeWithoutMemoryToCheckItsStreams(t *testing.T) {
 				// This makes the worker check its streams again, although there is nothing to read.
 				admin.Want(1, "XGROUP CREATECONSUMER", streams[0], "g", "other")
 
-				if reply := worker.Receive(); !strings.HasPrefix(reply, "-OOM") && reply != "*-1\r\n" {
-					t.Errorf("the reply is %q, want an OOM error or null", reply)
+				if reply := worker.Receive(); reply != "*-1\r\n" {
+					t.Errorf("the reply is %q, want null", reply)
 				}
 				if elapsed := time.Since(start); elapsed > 2*timeout {
 					t.Errorf("the reply took %v, want about %v at most", elapsed, timeout)

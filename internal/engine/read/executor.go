@@ -173,6 +173,11 @@ func (x *executor) runCommands(r *request.Request) {
 	call := x.commandCall()
 	x.replyStart = len(out.W.Buf)
 	call.Lease = out.Lease
+	// A blocking command that finds nothing must time out instead of waiting for memory. Its scratch
+	// memory is bounded by the first checkpoint, and is freed before the keys are unlocked.
+	if x.long == nil && r.Form == request.Single && r.Commands[0].Spec.Wait != nil {
+		call.Lease = nil
+	}
 	call.SetCheckpoint(x)
 	call.Limits = x.service.ReadLimits()
 	call.Limits.Reply = r.MaxReply(call.Limits.Reply)

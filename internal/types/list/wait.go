@@ -33,6 +33,7 @@ func blockingCommands() []*command.Spec {
 			Summary: "Pops an element from the tail of the first non-empty list and returns it with the " +
 				"list's key. Blocks until an element is available.",
 			Do:     right.doBlockingPop,
+			Costs:  command.Costs{PopsLast: true},
 			Events: command.Events{Event: "rpop", OtherEvent: "rpop"},
 		},
 		{

@@ -325,6 +325,9 @@ func (t *claim) parse(c *command.Call, options [][]byte) (force bool, last strea
 // entries.
 const claimAttempts = 10
 
+// autoClaimCount is the default COUNT of XAUTOCLAIM.
+const autoClaimCount = 100
+
 func doXAutoClaim(c *command.Call) {
 	t, ok := newClaim(c, "XAUTOCLAIM")
 	if !ok {
@@ -334,7 +337,7 @@ func doXAutoClaim(c *command.Call) {
 	if c.ReplyIfError(err) {
 		return
 	}
-	count := int64(100)
+	count := int64(autoClaimCount)
 	for i := 6; i < len(c.Args); i++ {
 		switch word := parse.Keyword(c.Args[i]); {
 		case word == "count" && i+1 < len(c.Args):

@@ -28,6 +28,7 @@ func popCommands() []*command.Spec {
 			Name: "zpopmax", Like: "zpopmin",
 			Summary: "Removes and returns the members with the highest scores.",
 			Do:      highest.doPop,
+			Costs:   command.Costs{PopsLast: true},
 		},
 		{
 			Name:  "zmpop",

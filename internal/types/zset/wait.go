@@ -33,6 +33,7 @@ func blockingCommands() []*command.Spec {
 			Summary: "Pops the member with the highest score from the first non-empty sorted set. Blocks " +
 				"until a member is available.",
 			Do:     highest.doBlockingPop,
+			Costs:  command.Costs{PopsLast: true},
 			Events: command.Events{Event: "zpopmax", OtherEvent: "zpopmax"},
 		},
 		{
