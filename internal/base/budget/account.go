@@ -105,6 +105,9 @@ func (a *Account) lendFrom(n int, reserve bool) bool {
 	q.leased[a.loadPace()].Add(int64(n))
 	a.held.Add(int64(n))
 	a.budget.Add(n)
+	if a.loadPace() != paceFast {
+		q.wake() // growth matters too: a waiter that now depends on slow readers holds back fewer others
+	}
 	return true
 }
 

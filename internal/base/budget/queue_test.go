@@ -130,7 +130,9 @@ func (c *testConn) send() {
 			parked += r.lease.Held()
 		}
 	}
-	c.account.Park(parked, first)
+	if parked > 0 || c.account.parked > 0 { // Park wakes the queue, which could hide a lost wakeup
+		c.account.Park(parked, first)
+	}
 }
 
 // settle handles the results of all waits that are over, and checks the balance.
@@ -138,6 +140,11 @@ func (m *model) settle() {
 	synctest.Wait()
 	for len(m.results) > 0 {
 		(<-m.results)()
+	}
+	m.budget.CapacityChanged()
+	synctest.Wait()
+	if len(m.results) > 0 {
+		m.t.Fatal("a request could have been served, but nothing woke the queue")
 	}
 	held, waiting := 0, 0
 	for _, c := range m.conns {
