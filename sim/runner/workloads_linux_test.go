@@ -59,3 +59,8 @@ func TestSickNodes_AreSidestepped(t *testing.T) {
 	passUntil(t, 20, "-features sick -faults kill,links -max-nodes 5",
 		"sickness: sidestepped", "sickness: sidestepped after other faults", "sickness: all equally slow")
 }
+
+// Without faults, the workload also requires that no request fails for lack of memory.
+func TestSmallBuffers_DelayRequestsWithoutFailingThem(t *testing.T) {
+	passUntil(t, 1, "-nodes 3 -faults none -features small-buffers", "small-buffers: ok")
+}

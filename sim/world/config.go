@@ -37,6 +37,8 @@ type Config struct {
 	// Features is a comma-separated list of optional parts of the run, or "none". If it is empty,
 	// the seed selects the features.
 	Features string
+	// With names a feature that is added to those that the seed selects, in place of any that exclude it.
+	With string
 	// Mutant names a deliberate bug to enable (see package mutant). It requires the "mutants" build
 	// tag.
 	Mutant  string
@@ -79,6 +81,7 @@ func (c *Config) Bind(fs *flag.FlagSet) {
 	fs.IntVar(&c.Rate, "rate", c.Rate, "single-key operations per simulated second (0 lets the seed choose)")
 	fs.StringVar(&c.Features, "features", c.Features,
 		"comma-separated optional `parts`, or none (default: set by the seed): "+strings.Join(featureNames(), " "))
+	fs.StringVar(&c.With, "with", c.With, "add this `feature` to those that the seed chooses")
 	fs.StringVar(&c.Mutant, "mutant", c.Mutant, fmt.Sprint("enable one of the laboratory's deliberate bugs: ",
 		mutant.All()))
 	fs.BoolVar(&c.Scale, "scale", c.Scale,
@@ -96,7 +99,7 @@ func (c *Config) Check() error {
 	if err := checkNames("fault kind", c.Faults, kinds); err != nil {
 		return err
 	}
-	return checkNames("feature", c.Features, featureNames())
+	return checkNames("feature", c.Features+","+c.With, featureNames())
 }
 
 func checkNames(what, list string, known []string) error {

@@ -192,6 +192,8 @@
 //	bursts        The pubsub guarantees hold with small buffers and bursts on an unrelated channel.
 //	pipelines     Writes, transactions and scripts that are pipelined to a client port take effect once
 //	              and in order. If a request with an unknown outcome did not take effect, no later one does.
+//	small-buffers Requests with large replies take effect once and in order although they are rejected and
+//	              wait for memory, no popped element is lost, and no server holds memory for them afterward.
 //	logins        A node that is starting accepts the current password, and never accepts a replaced
 //	              password or a deleted user.
 //	expiry        An entry is visible until some node's clock reaches its expiry time, and is not visible

@@ -86,6 +86,10 @@ func (c *Config) drawFeatures() string {
 			drawn = append(drawn, f.name)
 		}
 	}
+	if i := slices.IndexFunc(features, func(f feature) bool { return f.name == c.With }); i >= 0 {
+		conflicts := func(name string) bool { return name == c.With || listed(features[i].excludedBy, name) }
+		drawn = append(slices.DeleteFunc(drawn, conflicts), c.With)
+	}
 	return cmp.Or(strings.Join(drawn, ","), "none")
 }
 

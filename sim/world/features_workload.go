@@ -32,14 +32,15 @@ const (
 	featureSearch       = "search"
 	featureWatches      = "watches"
 	featureFeed         = "feed"
-	featureUndo         = "undo"        // requires serial
-	featureArchive      = "archive"     // requires serial
-	featureBackups      = "backups"     // includes a restore into a second cluster
-	featureStandby      = "standby"     // a second cluster follows the first, and is promoted at the end
-	featureRewind       = "rewind"      // all disks are rolled back at the end; see rewind.go
-	featureCache        = "cache"       // also sets a small memory limit and enables eviction
-	featureRetention    = "retention"   // also uses small disks and a short history
-	featureCompression  = "compression" // writes long strings, which a random subset of the nodes compresses
+	featureUndo         = "undo"          // requires serial
+	featureArchive      = "archive"       // requires serial
+	featureBackups      = "backups"       // includes a restore into a second cluster
+	featureStandby      = "standby"       // a second cluster follows the first, and is promoted at the end
+	featureRewind       = "rewind"        // all disks are rolled back at the end; see rewind.go
+	featureCache        = "cache"         // also sets a small memory limit and enables eviction
+	featureRetention    = "retention"     // also uses small disks and a short history
+	featureCompression  = "compression"   // writes long strings, which a random subset of the nodes compresses
+	featureSmallBuffers = "small-buffers" // a crowd requests large replies from servers with little memory
 )
 
 // workloadFeatures lists what clients can do in addition to reading and writing single keys. Each
@@ -89,4 +90,7 @@ var workloadFeatures = []feature{
 	// Renewals would mistake a key that was evicted, or lost in a power failure, for one that has expired.
 	{featureRenewals, 4, "cache,everysec,never"},
 	{featureNearlyFull, 10, "single,auto-splits,long-entries,cache,retention,bursts,compression,search-restart"},
+	// The features that exclude small buffers need many connections, large requests or a certain
+	// amount of data.
+	{featureSmallBuffers, 5, "large,idle-workers,full-memory,outgrown,short-memory,nearly-full,cache,retention,bursts"},
 }

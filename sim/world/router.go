@@ -47,6 +47,12 @@ func (w *World) startRouter(host string) (kill func()) {
 	settings.Front.Addr = host + ":" + routerPort
 	settings.Front.AdminAddr = ""
 	settings.Front.AllowNoAuth = true
+	if w.cfg.uses(featureSmallBuffers) {
+		settings.Front.BufferLimit = smallBuffers
+		settings.Front.OutputLimit = smallBuffers
+		settings.Front.MaxQueryBytes = smallBuffers
+		settings.Front.MaxValueBytes = higherLimit
+	}
 	goroutines := seeded.NewMachine()
 	network := w.net.Start(host)
 	goroutines.Go(func() {

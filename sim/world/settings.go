@@ -60,6 +60,9 @@ func (m *machine) config(l *processRun) vegadb.Config {
 	if cfg.sendsBursts() {
 		c.BufferLimit = burstBuffers
 	}
+	if cfg.uses(featureSmallBuffers) {
+		c.BufferLimit = smallBuffers
+	}
 	// About two nodes in three compress values, so that replicas store the same data in different
 	// forms.
 	c.Compression = cfg.uses(featureCompression) && cfg.random(fmt.Sprint("compression ", m.number)).IntN(3) > 0

@@ -79,6 +79,8 @@ func (w *World) startWorkloads(ctx context.Context) {
 			pubsub()
 		case featurePipelines:
 			start(&pipelines{w: w})
+		case featureSmallBuffers:
+			start(&largeReplies{w: w})
 		case featureLogins:
 			w.workloads.logins = &logins{admin: w.newRedisUser(name, 0)}
 			start(w.workloads.logins)
