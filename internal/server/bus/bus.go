@@ -113,7 +113,11 @@ type Bus struct {
 	// standalone node records its messages only during that time.
 	hasRouterSubs atomic.Bool
 
-	mu       sync.Mutex
+	mu sync.Mutex
+	// progressed is set by every change that can enable further work, and is cleared when a step
+	// begins. A record that is added, delivered or finished is such a change. See unlockAndContinue.
+	progressed bool
+
 	epoch    context.Context // the epoch in which the outbox's records were accepted
 	lastTick time.Time
 	// now is the current running time. It starts above zero, so that zero can mean "never" in all
@@ -269,6 +273,16 @@ func (b *Bus) unlock() {
 	b.wake()
 }
 
+// unlockAndContinue releases b.mu, and schedules a step if there has been progress since the last one
+// began. The parts of a step depend on each other in a cycle, so no order lets one step finish all
+// work. For example, completing a fence allows a chunk to be sent, which has to be completed too.
+func (b *Bus) unlockAndContinue() {
+	if b.progressed {
+		b.wake()
+	}
+	b.mu.Unlock()
+}
+
 // wake schedules a step, starting the bus's goroutine on first use.
 func (b *Bus) wake() {
 	b.start.Do(func() { b.work.Go(b.run) })
@@ -317,7 +331,7 @@ func (b *Bus) run() {
 		if busy := b.step(); !busy {
 			ticks = nil
 		}
-		b.mu.Unlock()
+		b.unlockAndContinue()
 		select {
 		case <-b.wakeup:
 		case <-ticks:
@@ -330,6 +344,7 @@ func (b *Bus) run() {
 // step performs all work that is currently due. It reports whether more work can become due merely
 // because time passes, in which case the caller must keep ticking.
 func (b *Bus) step() (busy bool) {
+	b.progressed = false
 	b.takeInbox()
 	if len(b.own.counts) > 0 || b.timedOut {
 		b.listen()
@@ -338,7 +353,12 @@ func (b *Bus) step() (busy bool) {
 		b.activate()
 	}
 	b.releaseHeld()
+	mayHaveHadGap := b.mayHaveGap()
 	b.checkSync()
+	if mayHaveHadGap && !b.mayHaveGap() {
+		b.progressed = true // the held reply and waiting pushes can now be delivered
+		b.history.notify()
+	}
 	starting := b.o.Starting()
 	if starting || b.outbox.isolated || b.now-b.syncedAt > staleTimeout {
 		b.queues.stalledAt = b.now

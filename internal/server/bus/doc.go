@@ -138,8 +138,9 @@
 // # Goroutines and locks
 //
 // A single goroutine, started on first use, performs all pending work (Bus.step) whenever something
-// has changed. Each request to another node runs in its own goroutine. Bus.mu guards all state
-// except the inbox of newly applied log entries and the subscription tables, which have separate
-// locks so that the Raft loop and scripts never wait for a delivery. Options.Deliver and all
-// callbacks are called with Bus.mu held.
+// has changed. A step that makes progress schedules another one, so only timeouts and heartbeats
+// depend on the ticker. Each request to another node runs in its own goroutine. Bus.mu guards all
+// state except the inbox of newly applied log entries and the subscription tables, which have
+// separate locks so that the Raft loop and scripts never wait for a delivery. Options.Deliver and
+// all callbacks are called with Bus.mu held.
 package bus

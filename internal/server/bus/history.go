@@ -182,6 +182,11 @@ func (b *Bus) advance(to wire.Position) {
 	if at := b.lastTick.Add(-time.Duration(to.Age) * time.Second); at.After(s.at) {
 		s.at = at
 	}
+	h.notify()
+}
+
+// notify wakes the requests that are in Bus.waitFor.
+func (h *history) notify() {
 	if h.changed != nil {
 		close(h.changed)
 		h.changed = nil
@@ -195,6 +200,7 @@ func (b *Bus) accept(r *wire.Record, silently bool) {
 	if h.covers(r.Position) {
 		return
 	}
+	b.progressed = true
 	// The same messages can arrive in different records. Several replicas may send the messages of
 	// one log entry, and so may each partition of a cross-partition commit.
 	isDuplicate := h.hasMark(r.Mark)
@@ -355,7 +361,7 @@ func (b *Bus) waitFor(ctx context.Context, limit time.Duration, cond func() bool
 			b.history.changed = make(chan struct{})
 		}
 		changed := b.history.changed
-		b.mu.Unlock()
+		b.unlockAndContinue()
 		select {
 		case <-changed:
 		case <-ctx.Done():
