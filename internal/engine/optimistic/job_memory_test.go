@@ -53,19 +53,28 @@ var memoryUses = []string{
 	`assert(redis.pcall('SETRANGE', '{k}scratch', 200000, 'x') == 200001) redis.call('DEL', '{k}scratch')`,
 	`redis.call('COPY', '{k}large', '{k}copy') assert(#redis.pcall('GETDEL', '{k}copy') == 200000)`,
 	`assert(#redis.pcall('MGET', '{k}large', '{k}large') == 2)`,
-	``,
 }
 
 // randomJob returns a script or transaction that increments the given counter and a shared one, and
-// replies with the counter's new value first. Its PINGs may use up the memory.
-func (f *fixture) randomJob(rng *rand.Rand, counter string, mayBeTransaction bool) (r *request.Request, logs int) {
+// replies with the counter's new value first. A script fails unless that value is want. Its PINGs may
+// use up the memory.
+func (f *fixture) randomJob(
+	rng *rand.Rand, counter string, want int, mayBeTransaction bool,
+) (r *request.Request, logs int) {
 	if mayBeTransaction && rng.IntN(2) == 0 {
 		return f.client.Request("INCR "+counter, "PING", "GET {k}large", "INCR {k}total", "PING", "GET {k}large"), 0
 	}
 	steps := []string{`n = redis.call('INCR', KEYS[1])`, `redis.call('INCR', '{k}total')`, `redis.call('PING')`,
-		`redis.log(redis.LOG_WARNING, 'once')`, memoryUses[rng.IntN(len(memoryUses))]}
+		`redis.log(redis.LOG_WARNING, 'once')`}
+	// Half of the scripts need no memory, and could therefore overtake the others.
+	padding := 0
+	if rng.IntN(2) == 0 {
+		steps = append(steps, memoryUses[rng.IntN(len(memoryUses))])
+		padding = rng.IntN(2) * 40_000
+	}
 	rng.Shuffle(len(steps), func(i, j int) { steps[i], steps[j] = steps[j], steps[i] })
-	source := fmt.Sprintf("local n %s return {n, ('x'):rep(%d)}", strings.Join(steps, " "), rng.IntN(2)*40_000)
+	source := fmt.Sprintf("local n %s assert(n == %d) return {n, ('x'):rep(%d)}",
+		strings.Join(steps, " "), want, padding)
 	return f.eval(source, counter), 1
 }
 
@@ -106,8 +115,8 @@ func TestJob_TakesEffectOnceAndInOrderIfMemoryIsRefused(t *testing.T) {
 						if !spans {
 							depth += rng.IntN(4)
 						}
-						for range depth {
-							r, lines := c.randomJob(rng, counter, depth == 1)
+						for i := range depth {
+							r, lines := c.randomJob(rng, counter, sent+i+1, depth == 1)
 							if spans {
 								_ = c.conn.Enqueue(r, Target{Route: *c.client.Route(r), Scope: Coordinated})
 							} else {
