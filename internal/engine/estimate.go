@@ -25,8 +25,10 @@ func (c *conn) reserveReply(r *request.Request, out *request.Reply) bool {
 		return true
 	}
 	e := c.engine
-	// A single node builds each reply right away, so it can skip the estimate until replies pile up.
-	if !e.Clustered && r.ReplyLease == 0 && e.Buffers.Leased() <= budget.Prompt {
+	// On a single node, an event loop builds one reply at a time, so it can skip the estimate until
+	// replies pile up.
+	isSequential := !e.Clustered && c.client.State().Batched
+	if isSequential && r.ReplyLease == 0 && e.Buffers.Leased() <= budget.Prompt {
 		return true
 	}
 	need := min(e.EstimateReply(r), int(e.Live.Current().OutputLimit))
