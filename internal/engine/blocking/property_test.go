@@ -104,7 +104,7 @@ func TestWait_NeverBlocksBesideAnUnclaimedElement(t *testing.T) {
 				if isStream {
 					line = "XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS " + keys + strings.Repeat(" >", len(w.keys))
 				}
-				w.Waiter = f.Wait(f.client, &f.client.Request(line).Commands[0], func() { w.woken = true })
+				w.Waiter = f.Wait(&f.client.Request(line).Commands[0], func() { w.woken = true })
 				workers = append(workers, w)
 				step(w)
 			},

@@ -255,3 +255,25 @@ func TestJob_IsRejectedBeforeItsCommitIfTheSenderCannotHoldTheReply(t *testing.T
 		}
 	})
 }
+
+func TestScript_IsAbortedIfOthersWaitTooLongForItsMemory(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f *fixture) {
+		f.onPing = func() { time.Sleep(time.Second) }
+		// The script holds more than an eighth of the remaining capacity.
+		f.Buffers.Pool.Add(int(f.Buffers.Limit()) - 8<<20)
+		f.start(t, f.eval(`local s = ('x'):rep(2e6) while true do redis.call('PING') for i = 1, 1000 do end end`, "k"))
+		f.conn.Flush()
+		time.Sleep(2 * scriptTimeout)
+		if len(f.client.Delivered) > 0 {
+			t.Fatalf("the script returned %q while nobody was waiting", f.next())
+		}
+		lease := enginetest.NewClient(f.Dataset).Lease()
+		if err := lease.Wait(t.Context(), 6<<20); err != nil {
+			t.Errorf("the wait for memory ended with %v, want nil", err)
+			f.client.State().Closed.Store(true)
+		}
+		if got := f.next(); !strings.Contains(got, errTooSlow.Error()) {
+			t.Errorf("the script returned %q, want %q", got, errTooSlow)
+		}
+	})
+}
