@@ -104,7 +104,7 @@ func TestLimits_RejectAWriteOnEveryReplicaWithoutChangingData(t *testing.T) {
 			"ZDIFFSTORE result 50 sorted" + repeat(" others", 49), "SUNIONSTORE result" + repeat(" set", 50),
 			"SINTERSTORE result" + repeat(" set", 50), "SDIFFSTORE result set" + repeat(" others", 50),
 			"GEOSEARCHSTORE result places BYPOLYGON 900" + repeat(" 12 51 14 51 13 53", 300),
-			"BITOP OR result" + repeat(" string", 250), "PFMERGE other" + repeat(" sketch", 5000),
+			"BITOP OR result" + repeat(" string", 500), "PFMERGE other" + repeat(" sketch", 5000),
 			"SORT list BY none" + repeat(" GET none", 50) + " STORE result",
 		}},
 		{scratch, command.ErrBufferLimit, []string{
