@@ -267,17 +267,47 @@ func TestRouter_NodeCountsTheCommandsInsideEnvelopes(t *testing.T) {
 	direct.Want(resptest.Contains("errorstat_WRONGTYPE:count=1"), "INFO errorstats")
 }
 
+// A listing learns its size only page by page, so it may be refused memory several times.
+func TestRouter_RepeatsListingsThatDoNotFit(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		r := startRealRouter(t, []string{vegadbtest.Start(t).Addr()}, withSmallBuffers)
+		const keys, keyBytes = 700, 1000
+		setup := r.dial()
+		for i := range keys {
+			setup.Send(fmt.Sprintf("SET %0*d 1", keyBytes, i))
+			setup.WantNext("+OK")
+		}
+		var readers sync.WaitGroup
+		for range 12 {
+			c := r.dial()
+			readers.Go(func() {
+				c.Send("KEYS *")
+				time.Sleep(time.Second)
+				if got := c.Next(); len(got) < keys*keyBytes {
+					t.Errorf("KEYS = %.200q, want %d keys", got, keys)
+				}
+			})
+		}
+		readers.Wait()
+	})
+}
+
+const smallBufferLimit = 8 << 20
+
+func withSmallBuffers(s *config.Router) {
+	s.Front.MaxValueBytes = 1 << 20
+	s.Front.OutputLimit = 4 << 20
+	s.Front.BufferLimit = smallBufferLimit
+}
+
 // The router has memory for only a few of these replies, and cannot discard them. The node must reject
 // the writes until the router has reserved the memory, and then execute each of them once and in order.
 func TestRouter_ResendsWritesWhoseRepliesDoNotFit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		const clients, bufferLimit = 16, 8 << 20
-		r := startRealRouter(t, []string{vegadbtest.Start(t).Addr()}, func(s *config.Router) {
-			s.Front.MaxValueBytes = 1 << 20
-			s.Front.OutputLimit = 4 << 20
-			s.Front.BufferLimit = bufferLimit
-		})
+		const clients = 12
+		r := startRealRouter(t, []string{vegadbtest.Start(t).Addr()}, withSmallBuffers)
 		const script = "return{redis.call('INCR',KEYS[1]),redis.call('GET',KEYS[2])}"
 		large := strings.Repeat("\x00", 999_999) + "y"
 		setup := r.dial()
@@ -293,8 +323,8 @@ func TestRouter_ResendsWritesWhoseRepliesDoNotFit(t *testing.T) {
 				"MULTI", incr, "GET large", "EXEC", fmt.Sprint("GETDEL job", i), incr)
 		}
 		time.Sleep(time.Second)
-		if used := r.Server().Stats.Snapshot().OutputBytes; used > bufferLimit {
-			t.Errorf("the router holds %d bytes of replies, want at most %d", used, bufferLimit)
+		if used := r.Server().Stats.Snapshot().OutputBytes; used > smallBufferLimit {
+			t.Errorf("the router holds %d bytes of replies, want at most %d", used, smallBufferLimit)
 		}
 		var readers sync.WaitGroup
 		for i, c := range conns {

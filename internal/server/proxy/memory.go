@@ -110,7 +110,8 @@ func (f *call) awaitMemory() {
 	c := f.conn
 	lease := f.lease()
 	f.Result = forward.Result{}
-	if lease.Reserve(f.Need) {
+	// Only the queue lets a lease forget that it has been refused memory.
+	if lease.Err() == nil && lease.Reserve(f.Need) {
 		c.post(f)
 		return
 	}
