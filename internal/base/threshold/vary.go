@@ -1,0 +1,6 @@
+//go:build !faketime
+
+package threshold
+
+// Vary returns n, except in a simulation.
+func Vary(n int) int { return n }
