@@ -33,9 +33,6 @@ func (c Cause) String() string {
 // IsFault reports whether something is wrong with the node.
 func (c Cause) IsFault() bool { return c != None && c != Distance && c != Operator }
 
-// IsSlow reports whether the node is likely to delay those who wait for it.
-func (c Cause) IsSlow() bool { return c == Disk || c == Network || c == CPU || c == Stalls }
-
 // Standing is the part of a verdict that every member of the cluster learns. The zero value
 // describes a node that is fit to lead.
 type Standing struct {

@@ -115,8 +115,9 @@ type State interface {
 // methods must not block.
 type Announcer interface {
 	// Applied is called with an entry's encoded wire.Announcement, which it must not retain. It
-	// returns an error if the announcement is invalid.
-	Applied(partition int, index, term uint64, announcement []byte) error
+	// returns an error if the announcement is invalid. inherited is set if the entry's commit may have
+	// begun before this node started, so that its messages may already have been delivered.
+	Applied(partition int, index, term uint64, announcement []byte, inherited bool) error
 	// Split is called when a partition is split. Later writes to some of the parent's keys will
 	// appear in the child's log.
 	Split(parent, child int)

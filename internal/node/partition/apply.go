@@ -140,8 +140,15 @@ func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (
 	// Pass the entry's side effects on to the rest of the node. An announcement is a pub/sub
 	// message in the entry. After a split, the view from which the new partition is copied may
 	// spill to a temporary file.
+	_, isTransaction := command.TransactionOf(entry)
 	if announcement := p.group.TakeAnnouncement(); announcement != nil && p.set.announcer != nil {
-		err = cmp.Or(err, p.set.announcer.Applied(p.Number, index, term, announcement))
+		// Another partition may have finished a transaction, and sent its messages, at any time since
+		// this one prepared it.
+		began := term
+		if isTransaction && p.prepared.Pending() != nil {
+			began = p.preparedTerm
+		}
+		err = cmp.Or(err, p.set.announcer.Applied(p.Number, index, term, announcement, p.raft.isInherited(began)))
 	}
 	if f != nil && p.set.announcer != nil {
 		p.set.announcer.Split(p.Number, f.Into)
@@ -152,7 +159,10 @@ func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (
 	// A backup fixes its point in time with a barrier, an empty transaction across the partitions.
 	// If this entry finished such a transaction, the leader takes the view for that backup. Any
 	// transaction message may also have changed the locked keys, so publish them to readers.
-	if _, ok := command.TransactionOf(entry); ok {
+	if isTransaction {
+		if p.group.Locks() != p.prepared.Pending() {
+			p.preparedTerm = term
+		}
 		if id := p.group.Barrier(); !id.IsZero() && p.raft.Leads() && !p.replacing {
 			p.set.AtBarrier(id, p.backupView())
 		}

@@ -246,3 +246,22 @@ func BenchmarkReadState(b *testing.B) {
 		})
 	}
 }
+
+func TestIsInherited_CoversTheTermsBeforeTheFirstKnownLeader(t *testing.T) {
+	r := &RaftState{}
+	for _, step := range []struct {
+		term, leader  uint64
+		wantInherited uint64 // the highest inherited term up to 9
+	}{
+		{term: 4, wantInherited: 9},
+		{term: 5, leader: 2, wantInherited: 4},
+		{term: 7, leader: 3, wantInherited: 4},
+	} {
+		r.SetStatus(&raftgroup.Status{Term: step.term, Leader: step.leader, Conf: new(raftgroup.Configuration)})
+		for term := range uint64(10) {
+			if got := r.isInherited(term); got != (term <= step.wantInherited) {
+				t.Errorf("in term %d with leader %d, isInherited(%d) = %v", step.term, step.leader, term, got)
+			}
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/threshold"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -146,8 +147,8 @@ type Bus struct {
 	// syncedAt is the last time at which the server is known to have been in sync. Every record
 	// that was complete before then has been delivered here.
 	syncedAt time.Duration
-	// syncWantedAt is the time of the last call to CatchUp. resumedAt is the time at which the last
-	// process pause ended.
+	// syncWantedAt is the time of the last call to CatchUp or pullNow. resumedAt is the time at which
+	// the last process pause ended.
 	syncWantedAt, resumedAt time.Duration
 	// rejectedAt is the last time at which this node had to reject a pushed record.
 	rejectedAt time.Duration
@@ -186,6 +187,7 @@ func New(o Options) *Bus {
 	b.firstEntries = logPositions{}
 	b.epoch = o.Epoch()
 	b.history.init()
+	b.outbox.busyCopies = threshold.Vary(defaultBusyCopies)
 	b.outbox.restart()
 	b.tables.buffers = o.Buffers
 	b.tables.byServer = map[uint64]*table{}

@@ -5,172 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
-
-func TestBus_DeliversEachConfirmedMessageInOrderOrDisconnects(t *testing.T) {
-	for seed := range uint64(12) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { runFaults(t, seed) }) })
-	}
-}
-
-// runFaults publishes a sequence of causally ordered messages, each through a random server or
-// through the log, while it injects random faults. Every subscriber must receive all confirmed
-// messages in order, or a prefix of them if it was disconnected. Five seconds after each fault,
-// every server must accept subscribers and messages again.
-func runFaults(t *testing.T, seed uint64) {
-	// Use three or five nodes, always with two routers.
-	c := newCluster(t, seed, 3+2*int(seed/8%2), 2)
-	var all []int
-	for i := range c.servers {
-		all = append(all, i)
-	}
-	c.subscribe(all...)
-	ctx, stop := context.WithCancel(t.Context())
-	var publisher sync.WaitGroup
-	publisher.Go(func() {
-		for ctx.Err() == nil {
-			time.Sleep(time.Duration(c.intN(200)) * time.Millisecond)
-			c.turn <- struct{}{}
-			c.publishNext(c.intN(len(all)), all[:c.nodes])
-			<-c.turn
-		}
-	})
-	// The first fault depends only on the seed, so that eight seeds cover all kinds.
-	for _, kind := range []uint64{seed, uint64(c.intN(8)), uint64(c.intN(8))} {
-		mayDisconnect := c.injectFault(kind, all)
-		c.heal()
-		time.Sleep(5 * time.Second)
-		for _, i := range all {
-			s := c.server(i)
-			if locked(c, func() bool { return s.disconnected }) && !slices.Contains(mayDisconnect, i) {
-				t.Errorf("server %d disconnected its subscriber even though it could have caught up", i)
-			}
-			if _, err := c.publish(i, "probe"); err != nil {
-				t.Errorf("Publish at server %d, five seconds after the fault: %v", i, err)
-			}
-		}
-		c.subscribe(all...)
-	}
-	stop()
-	publisher.Wait()
-	time.Sleep(5 * time.Second)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, s := range c.subscribers {
-		want := slices.DeleteFunc(slices.Clone(c.confirmed), func(m string) bool {
-			n, _ := strconv.Atoi(m)
-			return n <= s.after
-		})
-		// Ignore the other messages, which may or may not have been delivered.
-		got := slices.DeleteFunc(s.received, func(m string) bool { return !slices.Contains(want, m) })
-		if s.disconnected {
-			want = want[:min(len(got), len(want))]
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("a subscriber at server %d received %q, want %q", s.at, got, want)
-		}
-	}
-}
-
-// publishNext publishes the next numbered message, after all confirmed ones. If via is the leader and
-// replicas are given, the message travels in a log entry that they apply.
-func (c *cluster) publishNext(via int, replicas []int) {
-	c.mu.Lock()
-	s := c.servers[via]
-	isPaused := time.Now().Before(s.resumeAt)
-	c.sent++
-	c.index++
-	index := c.index
-	token := uint64(c.sent) << 20
-	payload := fmt.Sprint(c.sent)
-	c.mu.Unlock()
-	var err error
-	switch {
-	case isPaused:
-		return
-	case via == 0 && replicas != nil:
-		c.apply(0, index, wire.Announcement{Token: token, Parts: 1}, payload, replicas...)
-		if _, err = Wait(c.t.Context(), func(done Done) { s.Await(token, done) }); err != nil {
-			_, err = Wait(c.t.Context(), func(done Done) { s.Await(0, done) }) // the client retries
-		}
-	default:
-		if err = s.Fence(c.t.Context()); err == nil {
-			_, err = c.publish(via, payload)
-		}
-	}
-	if err == nil {
-		c.confirmed = append(c.confirmed, payload)
-	}
-}
-
-// injectFault injects a fault of the given kind, and returns the servers that may disconnect their subscribers
-// because of it. The caller must heal the network afterward.
-func (c *cluster) injectFault(kind uint64, all []int) (mayDisconnect []int) {
-	victim := c.intN(len(all))
-	long := lossTimeout + time.Duration(c.intN(40))*time.Second
-	switch kind % 8 {
-	case 0:
-		c.start(victim)
-	case 1:
-		// Cut a single link. The victim can still catch up through the other nodes.
-		c.isolate(6*time.Second, victim, c.intN(len(all)))
-		return nil
-	case 2:
-		c.isolate(lossTimeout/2, victim, all...)
-		return nil
-	case 3:
-		c.burst(victim)
-		return nil
-	case 4:
-		c.isolate(long, victim, all...)
-	case 5:
-		// A node and a router form a minority, whose last records reach no other node.
-		minority := []int{c.intN(c.nodes), c.nodes}
-		for _, i := range slices.DeleteFunc(slices.Clone(all), func(i int) bool { return slices.Contains(minority, i) }) {
-			c.cutLinks(i, minority...)
-		}
-		c.server(c.nodes).Publish(message("unconfirmed"), func(int64, error) {})
-		time.Sleep(long)
-		return minority
-	case 6:
-		// Each pause is shorter than retireAge, and the process runs only briefly in between. The
-		// victim misses a single message, which no later message refers to.
-		c.turn <- struct{}{}
-		defer func() { <-c.turn }()
-		c.cutLinks(victim, all...)
-		c.publishNext((victim+1)%len(all), nil)
-		for range 1 + c.intN(3) {
-			c.pause(retireAge*4/5, victim)
-			time.Sleep(tickInterval)
-		}
-	default:
-		// All nodes but the last lose power, and with it the end of their logs. They accept new
-		// subscribers before they hear from the survivor, which no longer has its oldest records.
-		survivor := c.nodes - 1
-		c.turn <- struct{}{}
-		defer func() { <-c.turn }()
-		c.burst(survivor)
-		c.cutLinks(survivor, all...)
-		for _, i := range all[:survivor] {
-			c.start(i)
-		}
-		c.mu.Lock()
-		c.index /= 2
-		c.term++
-		c.mu.Unlock()
-		c.subscribe(all[:survivor]...)
-		time.Sleep(lossTimeout)
-		return all
-	}
-	return []int{victim}
-}
 
 func TestBus_APausedNodeDelaysPublishersOnceAndThenCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -572,7 +412,7 @@ func FuzzServe(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newCluster(t, 1, 1, 0).servers[0]
-			_ = s.Applied(0, 1, 1, body)
+			_ = s.Applied(0, 1, 1, body, false)
 			if reply, _, err := s.Serve(t.Context(), body); err == nil && new(wire.Exchange).Decode(reply) != nil {
 				t.Errorf("Serve returned a reply that cannot be decoded: %x", reply)
 			}

@@ -31,6 +31,12 @@ type cluster struct {
 	members      []wire.Members // the list of nodes that each server knows
 	leaders      map[int]int    // leader of each partition
 	term         uint64         // the Raft term of every partition
+	// isFast reduces the network delay to microseconds. slow holds the servers whose links have a
+	// long and irregular delay.
+	isFast bool
+	slow   map[int]bool
+	// log holds the entries that commit has applied.
+	log []committedEntry
 	// A randomized test numbers its messages and log entries. sent and index are the latest numbers.
 	sent      int
 	index     uint64
@@ -57,9 +63,16 @@ type server struct {
 
 type logEntry struct{ index, term uint64 }
 
+type committedEntry struct {
+	partition int
+	logEntry
+	wire.Announcement
+}
+
 // A subscriber listens to channel "c". It is owed the messages with numbers above after.
 type subscriber struct {
 	at, after    int
+	missed       []string // the messages that had been confirmed before it subscribed
 	received     []string
 	disconnected bool
 }
@@ -71,6 +84,7 @@ func newCluster(t *testing.T, seed uint64, nodes, routers int) *cluster {
 	c.cut = map[[2]int]bool{}
 	c.refusedUntil = map[[2]int]time.Time{}
 	c.leaders = map[int]int{}
+	c.slow = map[int]bool{}
 	c.term = 1
 	c.index = 1 << 20
 	c.turn = make(chan struct{}, 1)
@@ -155,6 +169,9 @@ func (c *cluster) start(i int) {
 			s.disconnected = true
 		},
 	})
+	if c.intN(2) == 0 {
+		s.outbox.busyCopies = 1 // always send in rounds
+	}
 	c.t.Cleanup(s.Close)
 	old := c.server(i)
 	c.mu.Lock()
@@ -185,11 +202,18 @@ func (c *cluster) pause(d time.Duration, i int) {
 // travel simulates the network delay of a request or reply. If the link is cut, it waits until the
 // link is restored, as TCP does.
 func (c *cluster) travel(ctx context.Context, from, to int) error {
+	unit := time.Microsecond
+	if locked(c, func() bool { return c.isFast }) {
+		unit = time.Nanosecond
+	}
 	if max(from, to) >= c.nodes {
-		time.Sleep(10 * time.Millisecond) // routers are farther away
+		time.Sleep(10000 * unit) // routers are farther away
+	}
+	if locked(c, func() bool { return c.slow[from] || c.slow[to] }) {
+		time.Sleep(time.Duration(100+c.intN(100)) * time.Millisecond)
 	}
 	for ctx.Err() == nil {
-		time.Sleep(time.Duration(500+c.intN(4000)) * time.Microsecond)
+		time.Sleep(time.Duration(500+c.intN(4000)) * unit)
 		isBlocked := func() bool { return c.cut[[2]int{from, to}] || time.Now().Before(c.servers[to].resumeAt) }
 		if !locked(c, isBlocked) {
 			return ctx.Err()
@@ -221,6 +245,19 @@ func (c *cluster) refuseFor(d time.Duration, from, to int) {
 	c.refusedUntil[[2]int{from, to}] = time.Now().Add(d)
 }
 
+// setSlow changes whether a node is slow, and tells every server.
+func (c *cluster) setSlow(node int, isSlow bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.slow[node] = isSlow
+	for i := range c.members {
+		c.members[i].Sick = nil
+		if isSlow {
+			c.members[i].Sick = []string{strconv.Itoa(node)}
+		}
+	}
+}
+
 func (c *cluster) heal() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -235,7 +272,7 @@ func (c *cluster) subscribe(servers ...int) {
 		if !locked(c, func() bool { return s.disconnected }) {
 			continue
 		}
-		locked(c, func() bool { s.subscriber = &subscriber{at: i}; return true })
+		locked(c, func() bool { s.subscriber = &subscriber{at: i, missed: c.confirmed}; return true })
 		s.Subscribe(wire.KindChannel, "c")
 		if _, err := Wait(c.t.Context(), s.Confirm); err != nil {
 			c.t.Errorf("subscribing at server %d: %v", i, err)
@@ -276,10 +313,15 @@ func (c *cluster) apply(partition int, index uint64, a wire.Announcement, payloa
 	a.Messages = []wire.Message{message(payload)}
 	term := locked(c, func() uint64 { return c.term })
 	for _, i := range nodes {
-		locked(c, func() bool { c.servers[i].applied[partition] = logEntry{index, term}; return true })
-		if err := c.server(i).Applied(partition, index, term, a.Append(nil)); err != nil {
-			c.t.Fatalf("Applied: %v", err)
-		}
+		c.applyAt(i, committedEntry{partition, logEntry{index, term}, a}, false)
+	}
+}
+
+func (c *cluster) applyAt(node int, e committedEntry, inherited bool) {
+	s := c.server(node)
+	locked(c, func() bool { s.applied[e.partition] = e.logEntry; return true })
+	if err := s.Applied(e.partition, e.index, e.term, e.Append(nil), inherited); err != nil {
+		c.t.Errorf("Applied: %v", err)
 	}
 }
 

@@ -26,7 +26,11 @@
 // The sender pushes each record to every node (outbox.go, peers.go). A record is complete once it
 // has been acknowledged by a majority of the nodes and by every node that is not lagging, and only
 // then does its publisher receive a reply. A node is considered lagging from the moment it fails to
-// respond until it has caught up, so an unresponsive node delays publishers only once.
+// respond until it has caught up, so an unresponsive node delays publishers only once. A node that
+// the topology lists as sick, for example because it is slow, does not delay them at all: it is lagging
+// whenever it has yet to acknowledge a record. It still counts toward a majority if it replies in time.
+//
+// A busy sender pushes its records in rounds, so that each request carries more of them.
 //
 // A client may send its next message through a different server, which could be lagging and
 // therefore unaware of the client's previous message. To preserve the order, that server first
@@ -79,6 +83,7 @@
 // Every wait ends after a fixed time, even if the node that it depends on never returns:
 //
 //	who waits        for what                     limit           and then
+//	a new record     the previous round           holdTime        it is pushed anyway
 //	a record         one node's acknowledgment    lagTimeout      that node is lagging
 //	a record         a majority                   requestTimeout  the sender is isolated
 //	a waiter         its condition                requestTimeout  ErrUnconfirmed
@@ -90,6 +95,7 @@
 //	a follower       the leader to send a chunk   takeoverTime    the follower sends it
 //	a chunk          other partitions             orderTimeout    it is sent out of order (see Bus.awaitsMarks)
 //	a chunk          another replica's chunks     orderTimeout    loss on all servers
+//	inherited chunk  a replica that kept running  inheritedWait   loss, unless it is known to be old
 //	a huge chunk     a majority with memory       requestTimeout  loss on all servers
 //	overfull queues  a majority                   requestTimeout  their messages become a loss
 //	a stopping node  other servers to be in sync  lingerTimeout   it stops anyway
@@ -115,6 +121,11 @@
 // them only if they have not arrived after a delay. Receivers discard duplicates by the entry's
 // term and index. The index alone would not do, because a partition reuses indexes after a power
 // failure has destroyed the end of its log.
+//
+// Delivery is recorded only in memory. A replica therefore never sends the messages of an entry that
+// may have been committed before its own process started. If no other replica sends them either,
+// they become a loss on the servers that can tell neither that they have delivered the entry nor that
+// it predates their subscribers.
 //
 // # Subscriptions
 //

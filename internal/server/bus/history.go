@@ -33,6 +33,8 @@ const (
 	// dependencyWait is how long a pushed record waits for its dependencies, which are normally
 	// already in transit.
 	dependencyWait = 100 * time.Millisecond
+	// pullGrace is the part of that wait after which a node pulls them, if some node is sick.
+	pullGrace = 5 * time.Millisecond
 	// recentEntries is the minimum number of entries that a recentMap retains.
 	recentEntries = 1 << 15
 	// recordBytes is the approximate memory used by an empty record.
@@ -317,7 +319,7 @@ func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position ui
 			r.After = nil
 			b.skip(wire.Position{Stream: r.Stream, Seq: seqOf(in.Have, r.Stream)})
 		}
-		if !b.waitFor(ctx, dependencyWait, func() bool { return b.history.hasDependencies(r) && !b.mayHaveGap() }) {
+		if !b.awaitDependencies(ctx, r) {
 			b.rejectedAt = b.now
 			b.activate() // pull the missing records
 			break
@@ -346,6 +348,24 @@ func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position ui
 		return nil, 0, err
 	}
 	return out.Append(nil), position, nil
+}
+
+// awaitDependencies waits until a pushed record can be delivered, and returns false if it gives up.
+// It is called with b.mu held and releases the lock while it waits.
+func (b *Bus) awaitDependencies(ctx context.Context, r *wire.Record) bool {
+	isReady := func() bool { return b.history.hasDependencies(r) && !b.mayHaveGap() }
+	if b.waitFor(ctx, pullGrace, isReady) {
+		return true
+	}
+	// This node may be idle, in which case its own list of the sick nodes is outdated.
+	b.unlockAndContinue()
+	members, _ := b.o.Members(ctx) // without a list, the record just waits
+	b.lock()
+	if len(members.Sick) > 0 {
+		b.pullNow()
+		b.wake()
+	}
+	return b.waitFor(ctx, dependencyWait-pullGrace, isReady)
 }
 
 // waitFor waits up to limit for a condition on the history to become true, and reports whether it

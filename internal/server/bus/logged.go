@@ -36,11 +36,21 @@ import (
 // A mark is identified by the number in Record.Mark, which is derived from the commit's token, a
 // random ID. The records that carry the messages have such numbers too, so that they are delivered
 // only once.
+//
+// Receivers remember only in memory which chunks they have delivered. A chunk is called inherited if
+// its entry may have been committed before this node started. If the other nodes have restarted too,
+// nobody knows whether it was delivered. A replica therefore never sends the messages of an inherited
+// chunk. It leaves them to the replicas that kept running, and if none sends them, it sends a notice
+// of loss in their place. Receivers ignore the notice if they have delivered the entry or know that it
+// predates their subscribers.
 
 const (
 	// takeoverTime is how long a follower waits for the leader to send the messages before it sends
 	// them itself.
 	takeoverTime = 500 * time.Millisecond
+	// inheritedWait is how long an inherited chunk waits for another replica to send its messages. It
+	// must exceed takeoverTime.
+	inheritedWait = 2 * takeoverTime
 	// orderTimeout limits how long a chunk waits for the messages of other partitions or replicas. A
 	// limit is needed because they may be unavailable, and because a node loses its marks when it
 	// restarts. See Bus.awaitsMarks for how the time is counted.
@@ -79,6 +89,7 @@ type inbox struct {
 type inboxEntry struct {
 	partition   int
 	index, term uint64
+	inherited   bool
 	parent      *int // set instead of Announcement if a split created the partition
 	skipped     bool // set instead of Announcement if a snapshot was installed
 	wire.Announcement
@@ -143,6 +154,7 @@ type chunk struct {
 	// followsGap is set if other replicas may hold chunks that precede this one and that this
 	// replica lacks, until their queues have been checked.
 	followsGap bool
+	inherited  bool
 	dispatched bool // moved to the outbox, or removed from its queue
 }
 
@@ -167,9 +179,10 @@ func (b *Bus) Expect(token uint64) {
 }
 
 // Applied queues the messages of a log entry that this node has just applied. announcement is an
-// encoded wire.Announcement. Applied copies it and does not block.
-func (b *Bus) Applied(partition int, index, term uint64, announcement []byte) error {
-	a := inboxEntry{partition: partition, index: index, term: term}
+// encoded wire.Announcement. inherited is set if the messages may have been delivered before this
+// node started. Applied copies announcement and does not block.
+func (b *Bus) Applied(partition int, index, term uint64, announcement []byte, inherited bool) error {
+	a := inboxEntry{partition: partition, index: index, term: term, inherited: inherited}
 	if err := a.Decode(bytes.Clone(announcement)); err != nil {
 		return err
 	}
@@ -296,6 +309,10 @@ func (b *Bus) enqueue(a *inboxEntry) {
 		q.chunks = append(q.chunks, c)
 		b.chargeQueues(recordBytes)
 		b.shareMessages(c)
+		if a.inherited {
+			c.inherited = true
+			b.replaceWithLoss(c)
+		}
 	}
 	qs.usedAt = b.now
 }
@@ -332,6 +349,12 @@ func (b *Bus) releaseMessages(c *chunk) {
 		delete(b.queues.payloads, c.record.Mark)
 		b.chargeQueues(-p.bytes)
 	}
+}
+
+// replaceWithLoss turns c into a notice that its messages are lost.
+func (b *Bus) replaceWithLoss(c *chunk) {
+	b.releaseMessages(c)
+	c.record.Flags |= wire.RecordAfterLoss
 }
 
 // dequeue removes the first chunk of q and releases its memory.
@@ -381,8 +404,7 @@ func (b *Bus) discardBlocking(r *outgoing) {
 	for _, q := range b.queues.byPartition {
 		for _, c := range q.chunks {
 			if isOverfull || (isTooLarge && c.record.Entry == r.Entry) {
-				b.releaseMessages(c)
-				c.record.Flags |= wire.RecordAfterLoss
+				b.replaceWithLoss(c)
 			}
 		}
 	}
@@ -449,7 +471,7 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 	r := c.record
 	if b.hasMark(r.Mark) { // another partition has already sent the messages
 		r = wire.Record{Entry: r.Entry}
-	} else if b.awaitsMarks(c) {
+	} else if b.awaitsMarks(c) || (c.inherited && b.now-c.at < inheritedWait) {
 		return false
 	}
 	// Discarded chunks were never delivered, so tell the receivers that they missed messages.

@@ -57,6 +57,32 @@ func TestApplied_ReplayedMessagesDoNotReachNewSubscribers(t *testing.T) {
 	}
 }
 
+// The leader commits an entry right after its restart, and cannot know that the message is still owed.
+func TestApplied_AnInheritedMessageIsSentByAnotherReplicaOrBecomesALoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 5, 1)
+		c.subscribe(4, 5)
+		inherit := func(index uint64, payload string) wire.Announcement {
+			a := wire.Announcement{Token: index << 20, Parts: 1, Messages: []wire.Message{message(payload)}}
+			c.applyAt(0, committedEntry{0, logEntry{index, 1}, a}, true)
+			return a
+		}
+		c.apply(0, 7, inherit(7, "owed"), "owed", 1)
+		c.apply(0, 8, wire.Announcement{Token: 8 << 20, Parts: 1}, "next", 0, 1)
+		c.want([]string{"owed", "next"}, 4, 5)
+
+		inherit(9, "in doubt")
+		time.Sleep(2 * inheritedWait)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for _, s := range c.subscribers {
+			if !s.disconnected || len(s.received) != 2 {
+				t.Errorf("server %d received %q (disconnected: %v), want only a disconnect", s.at, s.received, s.disconnected)
+			}
+		}
+	})
+}
+
 func TestApplied_FollowersSendMessagesIfTheLeaderDoesNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 5, 1)

@@ -55,6 +55,9 @@ func (ms *Messaging) countedMembers(ctx context.Context) (counted wire.Members, 
 		if !node.Excluded {
 			counted.IDs = append(counted.IDs, node.ID)
 		}
+		if node.Sick {
+			counted.Sick = append(counted.Sick, node.ID)
+		}
 	}
 	return counted, nil
 }
