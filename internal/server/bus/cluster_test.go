@@ -41,6 +41,8 @@ type cluster struct {
 	sent      int
 	index     uint64
 	confirmed []string
+	// beforeRestart holds the messages that were confirmed before all nodes last restarted.
+	beforeRestart []string
 	// turn is held while a numbered message is being published.
 	turn chan struct{}
 	// subscribers lists every subscriber whose subscription was confirmed.
@@ -72,7 +74,7 @@ type committedEntry struct {
 // A subscriber listens to channel "c". It is owed the messages with numbers above after.
 type subscriber struct {
 	at, after    int
-	missed       []string // the messages that had been confirmed before it subscribed
+	old          []string // the value of cluster.beforeRestart when it subscribed
 	received     []string
 	disconnected bool
 }
@@ -272,7 +274,7 @@ func (c *cluster) subscribe(servers ...int) {
 		if !locked(c, func() bool { return s.disconnected }) {
 			continue
 		}
-		locked(c, func() bool { s.subscriber = &subscriber{at: i, missed: c.confirmed}; return true })
+		locked(c, func() bool { s.subscriber = &subscriber{at: i, old: c.beforeRestart}; return true })
 		s.Subscribe(wire.KindChannel, "c")
 		if _, err := Wait(c.t.Context(), s.Confirm); err != nil {
 			c.t.Errorf("subscribing at server %d: %v", i, err)

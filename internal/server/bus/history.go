@@ -206,6 +206,9 @@ func (b *Bus) accept(r *wire.Record, silently bool) {
 	// The same messages can arrive in different records. Several replicas may send the messages of
 	// one log entry, and so may each partition of a cross-partition commit.
 	isDuplicate := h.hasMark(r.Mark)
+	if r.Flags&wire.RecordAfterLoss != 0 && len(r.Messages) == 0 && !isDuplicate {
+		b.withdraw(r.Mark)
+	}
 	if r.Entry.Seq != 0 {
 		// Until the server is open, firstEntries is incomplete, and every entry predates its subscribers.
 		isOld := !b.open || r.Entry.Before(b.firstEntries[r.Entry.Partition])

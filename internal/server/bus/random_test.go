@@ -79,7 +79,7 @@ func (c *cluster) checkSubscribers() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range c.subscribers {
-		if i := slices.IndexFunc(s.received, func(m string) bool { return slices.Contains(s.missed, m) }); i >= 0 {
+		if i := slices.IndexFunc(s.received, func(m string) bool { return slices.Contains(s.old, m) }); i >= 0 {
 			c.t.Errorf("a subscriber at server %d received the old message %s", s.at, s.received[i])
 		}
 		want := slices.DeleteFunc(slices.Clone(c.confirmed), func(m string) bool {
@@ -356,6 +356,7 @@ func (c *cluster) restartAll() {
 	}
 	c.mu.Lock()
 	c.term++
+	c.beforeRestart = c.confirmed
 	log := c.log
 	c.mu.Unlock()
 	replay := func(entries []committedEntry) {
