@@ -90,7 +90,7 @@ type Lister struct {
 	buf           []byte // concatenated keys that have not been matched yet
 	ends          []int  // end offset of each key in buf
 	held          int    // bytes charged to Lease
-	lacking       int    // bytes that the current step was refused, or 0
+	lacking       int    // the total that Lease would have held if the current step had not been refused, or 0
 }
 
 // errNoMemoryForStep means that a step was not taken, because its keys could not be charged.
@@ -105,7 +105,7 @@ var ErrLongListing = errors.New("the listing is not brief")
 func (l *Lister) Execute(w *resp.Writer, cmd Command) error {
 	err := l.execute(w, cmd)
 	if err == errNoMemoryForStep {
-		l.Lease.Lack(l.lacking)
+		l.Lease.Lack(l.lacking - l.Lease.Used())
 		err = l.Lease.Err()
 	}
 	l.Lease.Shrink(l.held)
@@ -117,7 +117,7 @@ func (l *Lister) Execute(w *resp.Writer, cmd Command) error {
 func (l *Lister) hold(extra int) bool {
 	missing := (2*l.list.Size()+extra)/holdStep*holdStep - l.held
 	if missing > 0 && !l.Lease.TryGrow(missing) {
-		l.lacking = missing
+		l.lacking = l.Lease.Used() + missing // includes a remote source's page
 		return false
 	}
 	l.held += max(missing, 0)
