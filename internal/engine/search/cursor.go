@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -225,6 +226,13 @@ func (c *search) writeNextPage(r *round) error {
 	}
 	length := len(c.w.Buf)
 	r.request.WritePage(c.w, page, id)
+	// A router discards a large reply for which it has no memory, and asks again. The cursor must
+	// outlive such a page, so the page counts as full, and an empty one follows.
+	if id == 0 && c.command.ReadID != 0 && len(c.w.Buf)-length > budget.Prompt && !c.w.Exceeded() {
+		read.count = len(read.saved)
+		c.w.Truncate(length)
+		r.request.WritePage(c.w, page, int64(read.id))
+	}
 	if !c.securePage() {
 		return nil // the command waits for memory, or the client can retry with a lower COUNT
 	}
