@@ -493,9 +493,10 @@ func limitSettings(c *Server) []*Setting {
 		},
 		{
 			Name: "max-pipeline-bytes", Example: "16MiB",
-			Help:   "Maximum input that a connection may queue behind earlier commands before it is closed",
-			Detail: "One command of up to `max-query-bytes` does not count toward the limit.",
-			value:  sizeValue(&c.MaxPipelineBytes, 64<<10, 2<<30),
+			Help: "Maximum size of a connection's requests that are in progress on other nodes",
+			Detail: "Above it, the server stops reading from the connection until some of them complete. " +
+				"A larger request is forwarded on its own.",
+			value: sizeValue(&c.MaxPipelineBytes, 64<<10, 2<<30),
 		},
 		{
 			Name: "output-limit", Example: "32MiB", Runtime: true,
@@ -509,8 +510,8 @@ func limitSettings(c *Server) []*Setting {
 			Name: "buffer-limit", Example: "2GiB", Runtime: true,
 			Help: "Total memory for the requests, replies and scripts of all connections",
 			Detail: "It must be at least `output-limit` and at least four times `max-value-bytes`. When " +
-				"this memory is exhausted, large replies wait and large requests fail, while small " +
-				"requests are still served.",
+				"this memory is exhausted, requests with large replies [wait](sizing.md#memory-for-clients) and " +
+				"commands with large arguments fail, while small requests are still served.",
 			value: sizeValue(&c.BufferLimit, 1<<20, maxSize),
 		},
 		{
