@@ -5,11 +5,10 @@ package faults
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/command/syntax"
+	"github.com/prakashpandey/vegadb/internal/testkit/requests"
 )
 
 // This file generates the requests that memory_test.go sends. Each request is small but could make
@@ -55,96 +54,10 @@ func fillKey(key string) [][]string {
 	}[key]...)
 }
 
-// A requestBuilder generates one of the requests that a command's syntax allows, by walking the
-// syntax tree of its arguments. Optional arguments and alternatives are numbered from 1 in the
-// order visited. For "CMD key [A] [B]", option 0 yields "CMD key", 1 yields "CMD key A", 2 yields
-// "CMD key B", and -1 yields "CMD key A B".
-type requestBuilder struct {
-	key    string
-	number string // used for counts, offsets and lengths
-	// option is the number of the optional argument or alternative to use. Zero selects none, and
-	// -1 selects all optional arguments.
-	option int
-	seen   int // optional arguments and alternatives visited so far
-}
-
-// words returns the words for one argument. An argument that may occur multiple times is emitted
-// repetitions times.
-func (s *requestBuilder) words(a syntax.Arg) []string {
-	if a.Optional {
-		if s.seen++; s.option != s.seen && s.option != -1 {
-			return nil
-		}
-	}
-	var words []string
-	if a.Token != "" {
-		words = append(words, a.Token)
-	}
-	var value []string
-	switch a.Type {
-	case syntax.Token:
-	case syntax.Block:
-		value = s.list(a.Args)
-	case syntax.OneOf:
-		chosen := a.Args[0]
-		for _, other := range a.Args[1:] {
-			if s.seen++; s.option == s.seen {
-				chosen = other
-			}
-		}
-		value = s.words(chosen)
-	default:
-		value = []string{s.word(a)}
-	}
-	if !a.Multiple {
-		return append(words, value...)
-	}
-	return append(words, slices.Repeat(value, repetitions)...)
-}
-
-func (s *requestBuilder) list(args []syntax.Arg) (words []string) {
-	for _, a := range args {
-		words = append(words, s.words(a)...)
-	}
-	return words
-}
-
-// plainWords maps an argument's name to a value that keeps the request valid.
-var plainWords = map[string]string{
-	"numkeys": strconv.Itoa(repetitions), "numfields": strconv.Itoa(repetitions), "numids": strconv.Itoa(repetitions),
-	"timeout": "0.001", "milliseconds": "1", "cursor": "0", "min": "-inf", "max": "+inf", "id": "1", "encoding": "u8",
-	"min-idle-time": "0", "longitude": "1", "latitude": "1", "score": "1", "bit": "1", "weight": "1", "unit": "km",
-	"numreplicas": "0", "numlocal": "0", "script": "return {unpack(ARGV)}", "path": "$..*",
-}
-
-// word returns a value for a single argument, chosen by its type and name.
-func (s *requestBuilder) word(a syntax.Arg) string {
-	switch {
-	case a.Type == syntax.Key && (strings.HasPrefix(a.Name, "dest") || a.Name == "dst" || a.Name == "newkey"):
-		return "{m}result"
-	case a.Type == syntax.Key:
-		return s.key
-	case plainWords[a.Name] != "":
-		return plainWords[a.Name]
-	case s.key == keyOfGroup["json"] && a.Type == syntax.String && a.Name == "value":
-		return `"a"`
-	case a.Name == "start":
-		return "0"
-	// In SORT, GET # returns the element itself.
-	case a.Type == syntax.Pattern && a.Token == "GET":
-		return "#"
-	case a.Type == syntax.Pattern:
-		return "*"
-	case a.Type == syntax.String && a.Name != "end" && a.Name != "offset":
-		return "a"
-	}
-	return s.number
-}
-
 // amplifyingRequests returns the requests to try for a command and a key. Unless long is set, it
 // returns only the requests with no options, with all options, and with each single option that
 // adds a repeated argument or the request's first number.
-func amplifyingRequests(spec *command.Spec, key string, long bool) (requests [][]string) {
+func amplifyingRequests(spec *command.Spec, key string, long bool) (all [][]string) {
 	// A huge number serves as an offset or length. A negative count makes commands such as
 	// SRANDMEMBER repeat elements.
 	numbers := []string{"300000000", "-600"}
@@ -153,22 +66,20 @@ func amplifyingRequests(spec *command.Spec, key string, long bool) (requests [][
 	}
 	seen := map[string]bool{}
 	for _, number := range numbers {
-		plain := (&requestBuilder{key: key, number: number}).list(spec.Args)
-		// The number of options is not known in advance, so the loop's bound grows as they are
-		// visited.
-		for option, options := -1, 0; option <= options; option++ {
-			s := requestBuilder{key: key, number: number, option: option}
-			words := append(strings.Split(spec.FullName(), "|"), s.list(spec.Args)...)
-			options = max(options, s.seen)
+		variants := requests.For(spec, requests.Values{
+			Key: key, Number: number, IsJSON: key == keyOfGroup["json"], Repetitions: repetitions,
+		})
+		plain := variants[0]
+		for i, words := range variants {
 			amplifies := len(words) > len(plain)+repetitions ||
 				(slices.Contains(words, number) && !slices.Contains(plain, number))
-			if line := strings.Join(words, " "); !seen[line] && (long || option <= 0 || amplifies) {
+			if line := strings.Join(words, " "); !seen[line] && (long || i < 2 || amplifies) {
 				seen[line] = true
-				requests = append(requests, words)
+				all = append(all, words)
 			}
 		}
 	}
-	return requests
+	return all
 }
 
 // listFunctions is a script that returns the names of all functions that scripts can call.

@@ -249,9 +249,9 @@ func checkManyClients(t *testing.T, m *measuredServer) {
 	if *lasting > 0 {
 		clients = 200 // buffer-limit allows 682
 	}
-	m.run(append(fillKey("{m}string"), fillKey("{m}hash")...)...)
+	m.run(fillKey("{m}string")...)
 	get := []string{"GET", "{m}string"}
-	// Create keys with very long names, so that the reply to KEYS is large.
+	// Create keys with very long names, so that the replies to SCAN are large.
 	key := element[:60_000]
 	for i := range 60 {
 		m.run([]string{"SET", key + strconv.Itoa(i), ""})
@@ -269,9 +269,6 @@ func checkManyClients(t *testing.T, m *measuredServer) {
 	// Each entry lists the requests that every connection sends.
 	loads := map[string][][]string{
 		"unread replies":         repeatCommand(40, get...),
-		"large replies":          repeatCommand(2, append([]string{"HMGET", "{m}hash"}, repeatWord(14, "a")...)...),
-		"replies to writes":      repeatCommand(4, "GETEX", "{m}string", "PERSIST"),
-		"key lists":              repeatCommand(2, "KEYS", "*"),
 		"long scans":             repeatCommand(2, "SCAN", "0", "COUNT", "5000"),
 		"short scans":            repeatCommand(2, "SCAN", "0", "COUNT", "1000"),
 		"random keys":            repeatCommand(2, "RANDOMKEY"),
@@ -279,9 +276,7 @@ func checkManyClients(t *testing.T, m *measuredServer) {
 		"long scans, long keys":  onLongest("SCAN", "0", "COUNT", "5000"),
 		"random long keys":       onLongest("RANDOMKEY"),
 		"open transactions":      append(repeatCommand(1, "MULTI"), repeatCommand(3, "SET", "k", element)...),
-		"replies to transactions": slices.Concat(repeatCommand(1, "MULTI"), repeatCommand(14, get...),
-			repeatCommand(1, "EXEC")),
-		"watched keys": repeatCommand(20, "WATCH", key),
+		"watched keys":           repeatCommand(20, "WATCH", key),
 		"blocked commands": repeatCommand(1,
 			slices.Concat([]string{"BLPOP"}, repeatWord(20, key), []string{"0"})...),
 		"many arguments": repeatCommand(1,

@@ -1,25 +1,5 @@
 //go:build linux && memory
 
-// Package memory tests that servers stay within their container's memory. It runs real servers in
-// real cgroups, fills them to their default memory limit, and then triggers events that need
-// additional memory. No process may be killed, no acknowledged write may be lost, and writes must
-// succeed again afterward.
-//
-// Each test case is called a row and is named size/nodes/type/event. The events for one data type
-// run in sequence on the same servers. To run a single row:
-//
-//	make test-memory RUN=256MiB/three/hashes/split
-//
-// The rows size/split-stuck, size/split-crash and size/catch-up-crash each consist of a single
-// event. The same is true of the following rows, whose names end in /one or /three for the number
-// of nodes:
-//
-//	size/huge-TYPE          a few very large collections
-//	size/burst-jobs         200 workers pop a large job each; no job may be lost
-//	size/burst-batches      the same with many small jobs
-//
-// The package also contains the test behind "make test-large", which takes a cluster with gigabytes
-// of data through routine operations.
 package memory
 
 import (
@@ -28,7 +8,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -189,15 +168,6 @@ func (r *row) run(t *testing.T, events ...event) {
 }
 
 func (r *row) dial(t *testing.T) *resptest.Client { return resptest.Dial(t, r.addr) }
-
-// memoryInfo returns the numeric fields of INFO memory.
-func memoryInfo(c *resptest.Client) map[string]int {
-	numbers := map[string]int{}
-	for _, field := range regexp.MustCompile(`(\w+):(\d+)\r`).FindAllStringSubmatch(c.Do("INFO memory"), -1) {
-		numbers[field[1]], _ = strconv.Atoi(field[2])
-	}
-	return numbers
-}
 
 // startWriters calls writer.run for each writer in its own goroutine, dividing bytes evenly among
 // them. The returned function waits for the writers and returns their errors.

@@ -76,7 +76,7 @@ func (c *conn) Write(b []byte) (written int, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for {
-		switch remaining := sendBuffer - c.unacked(); {
+		switch remaining := c.out.bufferSize(sendBuffer) - c.unacked(); {
 		case c.closed:
 			return written, c.opError("write", net.ErrClosed)
 		case c.writeDeadline.passed():
@@ -155,6 +155,15 @@ func (c *conn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) 
 
 func (c *conn) opError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
+}
+
+// SetReadBuffer limits both the unread and the unacknowledged bytes on their way to this end, so that
+// the peer notices sooner that it is not reading.
+func (c *conn) SetReadBuffer(bytes int) error {
+	c.host.net.mu.Lock()
+	defer c.host.net.mu.Unlock()
+	c.in.buffer = bytes
+	return nil
 }
 
 // Unacked returns the number of bytes written that the peer has not yet acknowledged.

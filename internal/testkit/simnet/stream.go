@@ -1,6 +1,7 @@
 package simnet
 
 import (
+	"cmp"
 	"syscall"
 	"time"
 )
@@ -41,7 +42,10 @@ type stream struct {
 
 	unread [][]byte // data received but not yet read
 	size   int      // bytes in unread
+	buffer int      // see conn.SetReadBuffer; 0 for the default sizes
 }
+
+func (s *stream) bufferSize(standard int) int { return cmp.Or(s.buffer, standard) }
 
 // A segment is a chunk of data in flight.
 type segment struct {
@@ -93,7 +97,7 @@ func (s *stream) advance() {
 		if seg.arrives > s.net.now() {
 			return // its own event will deliver it
 		}
-		if s.size >= receiveBuffer && !s.to.gone() {
+		if s.size >= s.bufferSize(receiveBuffer) && !s.to.gone() {
 			s.full = true
 			return
 		}
@@ -214,7 +218,7 @@ func (s *stream) take(b []byte) int {
 		}
 	}
 	s.size -= total
-	if s.full && s.size < receiveBuffer/2 {
+	if s.full && s.size < s.bufferSize(receiveBuffer)/2 {
 		s.full = false
 		s.net.after(s.net.latency(s.reverseRoute()), s.advance)
 	}
