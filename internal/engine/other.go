@@ -82,7 +82,7 @@ func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error
 	case wire.OpMemory:
 		return e.scanMemory(r)
 	case wire.OpWatch:
-		read, err := e.Watch(r.Query, r.ReplyLimit, c.client)
+		read, err := e.Watch(r.Query, r.Level, r.ReplyLimit, c.client)
 		if err != nil {
 			return nil, err
 		}

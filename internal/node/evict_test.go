@@ -145,8 +145,9 @@ type eventCounter struct {
 	events map[string]int // guarded by mu
 }
 
-func (e *eventCounter) Cleared() {}
-func (e *eventCounter) Swapped() {}
+func (e *eventCounter) Cleared()           {}
+func (e *eventCounter) Swapped()           {}
+func (e *eventCounter) SkippedChanges(int) {}
 
 func (e *eventCounter) KeyChanged(c *store.Change) {
 	e.mu.Lock()

@@ -80,13 +80,16 @@ type Host interface {
 	// FlushedAll is called after all databases have been flushed. It does not block. The channel is
 	// closed once the server has done what the reply to FLUSHALL should wait for.
 	FlushedAll() <-chan struct{}
+	// PublishesEvents reports whether any keyspace notifications are enabled.
+	PublishesEvents() bool
 	// ReportsMisses reports whether keymiss notifications are enabled. If they are not, KeyMissed,
 	// which publishes them, has no effect.
 	ReportsMisses() bool
 	KeyMissed(key []byte)
 	// ReadEvents waits for keyspace events that follow the given index in a partition. It returns
-	// the reply body for a native WATCH request with wire.WatchEvents. filter may be nil.
-	ReadEvents(ctx context.Context, partition int, after uint64, filter *wire.EventFilter) []byte
+	// the reply body for a native WATCH request with wire.WatchEvents. filter may be nil. pinned
+	// means that the reader depends on this node's replica, which should retain the events for it.
+	ReadEvents(ctx context.Context, partition int, after uint64, filter *wire.EventFilter, pinned bool) []byte
 	// TakeBuffers charges n bytes to account, counting them against buffer-limit. It may disconnect
 	// other clients or abort other scripts to free the memory.
 	TakeBuffers(account *budget.Account, n int) error

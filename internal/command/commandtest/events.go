@@ -32,8 +32,9 @@ func (l *eventLog) KeyChanged(c *store.Change) {
 	}
 }
 
-func (*eventLog) Cleared() {}
-func (*eventLog) Swapped() {}
+func (*eventLog) Cleared()           {}
+func (*eventLog) Swapped()           {}
+func (*eventLog) SkippedChanges(int) {}
 
 // Events calls f and returns the names of the keyspace events that f triggered, separated by
 // spaces.

@@ -70,7 +70,7 @@ func (f fixture) begin(t *testing.T, key string) *request.Query {
 // next executes q, returns the new values from the changes that it reports, and advances q past
 // those changes.
 func (f fixture) next(q *request.Query) (values []string, err error) {
-	run, err := f.Watch(q, 0, f.client)
+	run, err := f.Watch(q, wire.ConsistencyDefault, 0, f.client)
 	if err != nil {
 		return nil, err
 	}

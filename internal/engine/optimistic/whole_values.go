@@ -42,14 +42,15 @@ type loggedValue struct {
 // key, nothing depends on that op, and dropSuperseded removes it. Otherwise a script that keeps
 // overwriting a temporary key, as with ZUNIONSTORE in a loop, would log every intermediate result.
 //
-// The op's keyspace events are lost, so this begins only once the job's entry has become large.
+// The op's keyspace events would be lost, so it stays if they are enabled. The change feed does not
+// see the value either, so this begins only once the job's entry has become large.
 func (c *copySet) dropSuperseded(key []byte) {
 	last := c.lastValue
 	if last.job != c.ws.job || last.key != string(key) || last.start < batchBytes {
 		return
 	}
 	// A replay inserts ops that set the time, and a sideload's file must be claimed by its op.
-	if c.isReplay || len(c.sideloads) > 0 {
+	if c.isReplay || len(c.sideloads) > 0 || c.runner.Host.PublishesEvents() {
 		return
 	}
 	writes := c.logs.Of(c.runner.Partition(key))

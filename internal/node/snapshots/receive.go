@@ -305,6 +305,7 @@ func (r *Receiver) load(info snapshot.Info, done *atomic.Int64) error {
 	r.Clock.Reached(m.Timestamp)
 	if o := p.Table.Observer(); o != nil {
 		o.Swapped()
+		o.SkippedChanges(p.Number)
 	}
 	p.AnnounceSnapshot()
 	s.Logger.Debug("installed a snapshot", "partition", p.Number, "index", m.Index, "entries", p.Table.Len())

@@ -121,6 +121,13 @@ type EventTimes struct {
 	Times    []time.Duration // one per event
 }
 
+// GapTime is the time of an event that concerns all keys and stands for events that are no longer
+// available. It distinguishes a gap from a flush.
+const GapTime time.Duration = 0
+
+// HasGap reports whether some of the requested events were no longer available.
+func (t *EventTimes) HasGap() bool { return slices.Contains(t.Times, GapTime) }
+
 // FilteredEvents is the reply to a WATCH request with the WatchFilter flag. It is encoded as the
 // uvarints Now, Replayed, the number of Times and each of the Times, followed by the Events.
 type FilteredEvents struct {

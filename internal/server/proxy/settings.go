@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -41,6 +42,23 @@ type Member struct {
 // Forward sends a request to the node, without retries, and returns the reply body.
 func (m Member) Forward(ctx context.Context, req *wire.Request) ([]byte, error) {
 	return m.conn.ForwardTo(ctx, m.ID, req)
+}
+
+// Leaders returns the latest slot table that the client knows, and the node ID of each partition's
+// leader, which is "" if the leader is unknown. It connects to the cluster if necessary.
+func (c *Cluster) Leaders(ctx context.Context) (slots *ring.Table, leaders []string, err error) {
+	c.Connect()
+	if c.awaitView(ctx) == nil {
+		return nil, nil, c.notConnected()
+	}
+	topology, err := c.connected().Topology(ctx)
+	leaders = make([]string, len(topology.Partitions))
+	for i, p := range topology.Partitions {
+		if int(p.Leader) < len(topology.Nodes) {
+			leaders[i] = topology.Nodes[p.Leader].ID
+		}
+	}
+	return topology.Slots, leaders, err
 }
 
 // Members returns all nodes, including those that are down. It connects to the cluster if

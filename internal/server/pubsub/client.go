@@ -42,12 +42,11 @@ type Client struct {
 	conn Connection
 	// proxied is set if the client sees the whole cluster as one server, as it does on a node's
 	// client port or on a router. It must then also hear about changes to keys on other nodes.
-	proxied   bool
-	usesRelay bool
-	// relayedPrefixes holds the prefixes whose events the relay fetches for this client. If
-	// wantsEvents is set, the client has subscribed to keyspace events, and needs them for all keys.
+	proxied        bool
+	usesRelay      bool
+	usesEventRelay bool
+	// relayedPrefixes holds the prefixes whose changes the relay fetches for this client.
 	relayedPrefixes []string
-	wantsEvents     bool
 
 	subscriptions subscriptions
 	tracker       *Tracker // nil if CLIENT TRACKING is off
@@ -98,7 +97,7 @@ func (c *Client) isClosed() bool {
 	return c.closed
 }
 
-// JoinForTracking starts the event relay, which polls the partition leaders for key changes (see
+// JoinForTracking starts the relay, which polls the partition leaders for key changes (see
 // relay.go), so that a proxied client receives invalidations from other nodes. It must be called
 // before StartTracking, with the same options. It returns false while the relay is still starting,
 // which lasts at most three seconds. The caller should then retry the command shortly.
@@ -112,8 +111,14 @@ func (c *Client) JoinForTracking(o TrackingOptions) (ready bool) {
 // JoinForEvents is like JoinForTracking, but must be called before subscribing to a channel for
 // which IsEventChannel is true.
 func (c *Client) JoinForEvents() (ready bool) {
-	c.wantsEvents = true
-	return c.joinCluster()
+	if !c.proxied {
+		return true
+	}
+	if !c.usesEventRelay {
+		c.usesEventRelay = true
+		c.hub.events.acquire()
+	}
+	return !c.hub.events.starting()
 }
 
 // joinCluster makes the client a user of the relay, which also fetches the given prefixes for it.
@@ -131,12 +136,15 @@ func (c *Client) joinCluster(prefixes ...string) (ready bool) {
 
 // releaseRelay gives up the events from other nodes that the client no longer needs.
 func (c *Client) releaseRelay() {
-	c.wantsEvents = c.wantsEvents && c.subscriptions.count > 0
+	if c.usesEventRelay && c.subscriptions.count == 0 {
+		c.usesEventRelay = false
+		c.hub.events.release()
+	}
 	if !c.usesRelay {
 		return
 	}
 	c.setRelayedPrefixes(nil)
-	if c.tracker == nil && !c.wantsEvents {
+	if c.tracker == nil {
 		c.usesRelay = false
 		c.hub.relay.release()
 	}
@@ -145,9 +153,6 @@ func (c *Client) releaseRelay() {
 // setRelayedPrefixes tells the relay which prefixes the client needs now, in addition to extra.
 func (c *Client) setRelayedPrefixes(extra []string) {
 	wanted := slices.Concat(c.trackedPrefixes(), extra)
-	if c.wantsEvents {
-		wanted = append(wanted, "")
-	}
 	c.hub.relay.replacePrefixes(c.relayedPrefixes, wanted)
 	c.relayedPrefixes = wanted
 }

@@ -10,7 +10,7 @@
 //	PUBLISH ───────────────────────────────▶ Broker ──▶ Client.WriteScheduled
 //	                     ┌─ keyspace event ────▲
 //	store ─▶ KeyChanged ─┼─▶ table ──▶ Tracker ───────▶ Client.WriteInvalidations
-//	                     └─▶ feed ····▶ the relay of another process
+//	                     └─▶ feed ····▶ the relays of another process
 //
 // # Client-side caching
 //
@@ -38,7 +38,7 @@
 // Clients of the client port or of a router can read keys in any partition, so they need to hear
 // about changes in all partitions. The leader of each partition records its recent changes in a
 // feed, an in-memory buffer of key names and event names. While a process has such a client, its
-// event relay (relay.go) long-polls every leader's feed, using WATCH with the wire.WatchEvents
+// relay (relay.go) long-polls every leader's feed, using WATCH with the wire.WatchEvents
 // flag.
 //
 // A position in a feed is meaningful only to the node that issued it, so the relay cannot always
@@ -54,9 +54,8 @@
 // # Filters
 //
 // Each poll carries a filter, which lists the BCAST prefixes and the hashes of the partition's
-// tracked keys, and the leader skips all other events. A process asks for all events instead if it
-// has a subscriber to keyspace events, or if the filter would be too large. The feed itself always
-// records every event.
+// tracked keys, and the leader skips all other events. A process asks for all events instead if
+// the filter would be too large. The feed itself always records every event.
 //
 // A new prefix is added before its client receives the reply to CLIENT TRACKING. A new key is added
 // only after it has been read, so the leader may already have skipped a change that came after the
@@ -72,6 +71,27 @@
 //
 // A mark can be a second old, and the changes between it and the read need no invalidation. The
 // poller recognizes them by their times on the leader's clock; see leaderTimeAt.
+//
+// # Keyspace events
+//
+// Every replica generates the events of the entries that it applies. A subscriber cannot switch from
+// one replica to another without a gap, because each replica removes expired keys at its own pace.
+// The event relay (event_relay.go) therefore chooses one source for each partition and keeps it: this
+// node's replica if there is one, and otherwise the feed of the node that leads the partition at that
+// moment. That node goes on serving its feed as a follower, and a split's child inherits its parent's
+// source, so neither a leader change nor a split interrupts the events. A feed retains what a relay has
+// yet to fetch for as long as there is enough memory (feed_retention.go).
+//
+// In the following cases, called a loss, the relay disconnects the subscribers whose channels or
+// patterns can match an enabled event, and chooses new sources:
+//
+//   - The source installs a snapshot, or its feed no longer holds the relay's position.
+//   - For lossTimeout (4 seconds), the source does not respond, has no replica, or knows no leader.
+//   - The source is not the leader for that long while keymiss events are enabled, because only the
+//     leader sees misses.
+//
+// SUBSCRIBE waits until every source is recording. A client of the Redis Cluster port receives only the
+// events of this node's replicas, and is disconnected when one of them installs a snapshot.
 //
 // # Invariants
 //
@@ -93,5 +113,6 @@
 //	key's lock stripe → table.mu → relay.mu
 //	key's lock stripe → Broker.mu → Client.mu
 //	key's lock stripe → feed.mu
+//	eventRun.mu → eventStream.mu
 //	publisher.sending → Broker.mu
 package pubsub

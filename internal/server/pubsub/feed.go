@@ -13,22 +13,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file implements feeds, which carry key changes from a partition's leader to other processes.
-// A feed is a bounded in-memory buffer of recent events. The event relay of each interested node or
-// router (relay.go) long-polls it, in order to deliver keyspace events and cache invalidations to
-// its own clients.
+// This file implements feeds, which carry key changes from a partition's replica to other processes.
+// A feed is a bounded in-memory buffer of recent events. Each interested node or router long-polls
+// it, in order to deliver cache invalidations (relay.go) and keyspace events (event_relay.go) to its
+// own clients.
 
 const (
-	// maxFeedBytes is the maximum size of one feed. It is enough for about 25,000 events with short
-	// keys.
-	maxFeedBytes = 5 << 18
 	// In a feed, each event is preceded by its time (8 bytes) and its size (4 bytes).
 	eventHeaderBytes = 12
 	// A reader that waits for particular keys receives an empty reply once it has skipped
 	// 1/skippedShare of the feed's capacity, so that the position that it knows stays in range.
 	skippedShare = 8
-	// feedShare limits the total size of all feeds to 1/feedShare of buffer-limit.
-	feedShare = 16
 	// feedLifetime is how long a feed keeps recording after its last reader has left.
 	feedLifetime = 10 * time.Second
 	// fromSplit is a special position that requests a partition's events from the very first one. A
@@ -42,6 +37,7 @@ type feeds struct {
 	node    Node
 	buffers *budget.Budget
 	active  atomic.Int64 // number of feeds that are recording
+	bytes   atomic.Int64 // memory used by all feeds
 	all     []feed       // indexed by partition
 	origin  time.Time    // the times of events are relative to it
 	// firstNew is the number of partitions that existed when the first feed became active.
@@ -62,6 +58,7 @@ type feed struct {
 	mu sync.Mutex
 	eventBuffer
 	waiters  []*waiter
+	cursors  map[uint64]cursor // by wire.EventFilter.Reader
 	readers  int
 	complete bool // whether events starts with the partition's first event
 	expiry   *time.Timer
@@ -70,8 +67,9 @@ type feed struct {
 // An eventBuffer holds a feed's events. They are never overwritten, so a copy of the struct can be
 // read without the feed's lock.
 type eventBuffer struct {
-	events []byte
-	start  uint64 // position of events[0]
+	events   []byte
+	start    uint64    // position of events[0]
+	settings []setting // oldest first; not empty if there are events
 }
 
 var le = binary.LittleEndian
@@ -103,8 +101,11 @@ func (fs *feeds) init(node Node, buffers *budget.Budget) {
 // any key may have changed. The partition must exist.
 //
 // If filter is not nil, only the events that match it count, and the reply is a
-// wire.FilteredEvents.
-func (h *Hub) ReadEvents(ctx context.Context, partition int, from uint64, filter *wire.EventFilter) []byte {
+// wire.FilteredEvents. pinned means that the reader is an eventStream, which depends on this node for
+// every event. The feed then retains the events that it has yet to fetch, and returns them in pages.
+func (h *Hub) ReadEvents(
+	ctx context.Context, partition int, from uint64, filter *wire.EventFilter, pinned bool,
+) []byte {
 	f := &h.feeds.all[partition]
 	h.feeds.enter(partition)
 	defer h.feeds.leave(f)
@@ -123,7 +124,15 @@ func (h *Hub) ReadEvents(ctx context.Context, partition int, from uint64, filter
 	}
 	w := &waiter{filter: page.filter, began: from, next: f.end(), done: make(chan struct{})}
 	f.waiters = append(f.waiters, w)
-	buffer := f.eventBuffer
+	if pinned && page.filter.Reader != 0 {
+		needed := from
+		if !f.contains(from) {
+			needed = f.end()
+		}
+		f.retainFrom(page.filter.Reader, needed)
+	}
+	h.feeds.trim(f, h.feeds.feedLimit())
+	buffer, letters := h.readable(f, from, pinned)
 	f.mu.Unlock()
 	if replays {
 		page.add(buffer, rewind, from)
@@ -142,7 +151,7 @@ func (h *Hub) ReadEvents(ctx context.Context, partition int, from uint64, filter
 	f.wake(func(other *waiter) bool { return other == w })
 	page.Now = time.Since(h.feeds.origin)
 	if waits {
-		buffer = f.eventBuffer
+		buffer, letters = h.readable(f, w.next, pinned)
 	}
 	f.mu.Unlock()
 	if waits {
@@ -152,7 +161,16 @@ func (h *Hub) ReadEvents(ctx context.Context, partition int, from uint64, filter
 	if filter != nil {
 		reply = page.Append(nil)
 	}
-	return append(wire.BeginEvents(reply, buffer.end(), h.eventLetters()), page.encoded...)
+	return append(wire.BeginEvents(reply, buffer.end(), letters), page.encoded...)
+}
+
+// readable returns the part of a feed from which one reply is built, and the notify-keyspace-events
+// setting to send with it. f.mu must be held.
+func (h *Hub) readable(f *feed, from uint64, pinned bool) (_ eventBuffer, letters string) {
+	if pinned {
+		return f.page(from, h.eventLetters())
+	}
+	return f.latest(), h.eventLetters()
 }
 
 // An eventPage collects the events for a reply.
@@ -190,7 +208,7 @@ func (p *eventPage) add(b eventBuffer, from, to uint64) {
 }
 
 func (p *eventPage) addGap() {
-	p.Times = append(p.Times, 0)
+	p.Times = append(p.Times, wire.GapTime)
 	p.encoded = wire.AppendEvent(p.encoded, &wire.Event{})
 }
 
@@ -218,15 +236,39 @@ func (fs *feeds) enter(partition int) {
 		fs.firstNew.Store(int64(fs.node.PartitionCount()))
 	}
 	f.complete = fs.isNew(partition)
-	// Start at a random position above the special values 0 and fromSplit, and far enough from the
-	// maximum that it cannot overflow.
-	f.start = fromSplit + 1 + rand.Uint64N(1<<62)
+	f.start = randomPosition()
+	if f.complete {
+		f.retainFrom(futureReader, f.start)
+	}
 	f.expiry = time.AfterFunc(feedLifetime, func() { fs.stopUnused(f) })
 	f.recording.Store(true)
 	f.used.Store(true)
 	fs.active.Add(1)
 	// The node reports key changes only while someone has registered interest in them.
 	fs.node.Observation().Interest(1)
+}
+
+// randomPosition returns a position above the special values fromNow and fromSplit, and far enough
+// from the maximum that it cannot overflow.
+func randomPosition() uint64 { return fromSplit + 1 + rand.Uint64N(1<<62) }
+
+// restart discards a feed's events, so that all of its readers find a gap.
+func (fs *feeds) restart(partition int) {
+	f := &fs.all[partition]
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	fs.discard(f)
+	f.used.Store(true)
+	f.complete = false
+	f.start = randomPosition()
+	f.wake(func(*waiter) bool { return true })
+}
+
+// discard frees a feed's memory. f.mu must be held.
+func (fs *feeds) discard(f *feed) {
+	fs.setEvents(f, nil)
+	f.settings = nil
+	f.cursors = nil
 }
 
 // isNew reports whether the partition was created by a split while the feeds were active, and its
@@ -253,8 +295,7 @@ func (fs *feeds) stopUnused(f *feed) {
 	}
 	f.expiry.Stop()
 	f.recording.Store(false)
-	fs.buffers.Give(cap(f.events))
-	f.events = nil
+	fs.discard(f)
 	fs.active.Add(-1)
 	fs.node.Observation().Interest(-1)
 }
@@ -270,7 +311,7 @@ func (fs *feeds) close() {
 // A keymiss event needs special care, because the coordinator can read keys in partitions that it
 // does not lead, and relays poll only leaders. Such an event goes into the feed of partition 0,
 // which the coordinator leads.
-func (fs *feeds) add(e *wire.Event) {
+func (fs *feeds) add(e *wire.Event, letters string) {
 	if fs.active.Load() == 0 {
 		return
 	}
@@ -284,18 +325,18 @@ func (fs *feeds) add(e *wire.Event) {
 		fs.enter(partition)
 		fs.leave(&fs.all[partition])
 	}
-	fs.record(&fs.all[partition], e)
+	fs.record(&fs.all[partition], e, letters)
 }
 
-func (fs *feeds) addToAll(e *wire.Event) {
+func (fs *feeds) addToAll(e *wire.Event, letters string) {
 	for i := range fs.all {
-		fs.record(&fs.all[i], e)
+		fs.record(&fs.all[i], e, letters)
 	}
 }
 
-// record appends e to f, if f is recording, and wakes the readers that need it. A feed that exceeds
-// its share of the memory is cut to half of that share.
-func (fs *feeds) record(f *feed, e *wire.Event) {
+// record appends e to f, if f is recording, and wakes the readers that need it. letters is the
+// current notify-keyspace-events setting.
+func (fs *feeds) record(f *feed, e *wire.Event, letters string) {
 	if !f.recording.Load() {
 		return
 	}
@@ -304,21 +345,19 @@ func (fs *feeds) record(f *feed, e *wire.Event) {
 	if !f.recording.Load() {
 		return
 	}
-	charged := cap(f.events)
-	start := len(f.events)
-	f.events = wire.AppendEvent(append(f.events, make([]byte, eventHeaderBytes)...), e)
-	le.PutUint64(f.events[start:], uint64(time.Since(fs.origin)))
-	le.PutUint32(f.events[start+8:], uint32(len(f.events)-start-eventHeaderBytes))
-	limit := int(min(maxFeedBytes, fs.buffers.Base()/feedShare/fs.active.Load()))
-	if len(f.events) > limit {
-		// Discard the oldest events. This may cut an event in two, which is harmless because a
-		// reader's position is always at an event boundary.
-		dropped := len(f.events) - limit/2
-		f.start += uint64(dropped)
-		f.complete = false
-		f.events = append(make([]byte, 0, limit), f.events[dropped:]...)
+	if n := len(f.settings); n == 0 || f.settings[n-1].letters != letters {
+		f.settings = append(f.settings, setting{f.end(), letters})
 	}
-	fs.buffers.Add(cap(f.events) - charged)
+	start := len(f.events)
+	fs.setEvents(f, wire.AppendEvent(append(f.events, make([]byte, eventHeaderBytes)...), e))
+	at := time.Since(fs.origin)
+	if at == wire.GapTime {
+		at++
+	}
+	le.PutUint64(f.events[start:], uint64(at))
+	le.PutUint32(f.events[start+8:], uint32(len(f.events)-start-eventHeaderBytes))
+	limit := fs.feedLimit()
+	fs.trim(f, limit)
 	f.wake(func(w *waiter) bool {
 		if w.filter.Matches(e) {
 			return true

@@ -23,7 +23,7 @@ import (
 const (
 	// framingBytes is the approximate size of a message's RESP encoding, not counting its names and
 	// payload.
-	framingBytes = 64
+	framingBytes = 32
 	// messageStructBytes is the approximate size of a Message, not counting the slices that it
 	// points to.
 	messageStructBytes = 160
@@ -36,9 +36,14 @@ const (
 // client's account.
 func queueBytes(n int) int { return n / 64 * 64 * 16 }
 
-// unreadBytes returns the size that m counts toward a client's limit on unread messages.
+// unreadBytes returns the size that m counts toward a client's limit on unread messages. As in
+// Redis, that is the size of its encoding.
 func (m *Message) unreadBytes() int {
-	return len(m.Name) + len(m.Channel) + len(m.Payload) + len(m.Key) + framingBytes
+	size := len(m.Channel) + len(m.Payload) + framingBytes
+	if m.Kind == Pattern {
+		size += len(m.Name)
+	}
+	return size
 }
 
 // addRef adjusts m's reference count by delta, which must be 1 or -1. The message's memory is
@@ -64,7 +69,7 @@ func (m *Message) addRef(delta int32, buffers *budget.Budget) {
 // If the connection rejects the message, the connection is closing and will reject all later
 // messages too. The client therefore never sees a gap in the sequence of messages.
 func (c *Client) Receive(m *Message) {
-	if m.Relayed && !c.proxied {
+	if !m.audience.includes(c) {
 		return
 	}
 	c.mu.Lock()

@@ -258,14 +258,6 @@ func (p *poller) send(ctx context.Context, poll *poll, from uint64) (events wire
 func (p *poller) receive(poll *poll, reply *wire.FilteredEvents) {
 	h := p.relay.hub
 	latest := mark{p.relay.now(), reply.Next, reply.Now}
-	// letters is the notify-keyspace-events setting, in which each letter enables a class of events
-	// or a kind of channel, such as "l" for list events. A node uses its own setting. A router (a
-	// proxy that stores no data, for which h.node is nil) does not have this setting, so it uses
-	// the value that the partition's leader sent with the events.
-	letters := reply.Letters
-	if h.node != nil {
-		letters = h.eventLetters()
-	}
 	for i := range reply.List {
 		e := &reply.List[i]
 		replayed := i < reply.Replayed
@@ -289,9 +281,6 @@ func (p *poller) receive(poll *poll, reply *wire.FilteredEvents) {
 			if !replayed {
 				h.proxied.broadcast(inv)
 			}
-		}
-		if !replayed && !e.AllKeys() && publishes(letters, e.Class) && !p.generatedLocally(e.Class) {
-			h.publishEvent(letters, e, Message{Relayed: true})
 		}
 	}
 	p.position = reply.Next
@@ -317,18 +306,4 @@ func leaderTimeAt(m moment, before, after mark) time.Duration {
 	forward := before.leaderTime + m.at.Sub(before.received.at)
 	backward := after.leaderTime - after.received.at.Sub(m.at)
 	return min(forward, backward) - margin
-}
-
-// generatedLocally reports whether this node generates events of the given class for the partition
-// itself, in which case the relay must not publish them a second time. Every replica applies a
-// change, but only the leader executes reads and sees misses.
-func (p *poller) generatedLocally(class byte) bool {
-	node := p.relay.hub.node
-	switch {
-	case node == nil:
-		return false
-	case class == classMiss:
-		return node.Leads(p.partition)
-	}
-	return node.HasReplica(p.partition)
 }

@@ -65,6 +65,14 @@ func newShardedCluster(t *testing.T, seed uint64) *shardedCluster {
 func (*shardedCluster) Connect()             {}
 func (c *shardedCluster) Slots() *ring.Table { return c.knownSlots.Load() }
 
+// Leaders uses the index of each node as its ID.
+func (c *shardedCluster) Leaders(context.Context) (_ *ring.Table, leaders []string, _ error) {
+	for i := range c.leaders {
+		leaders = append(leaders, fmt.Sprint(c.leaders[i].Load()))
+	}
+	return c.Slots(), leaders, nil
+}
+
 func (c *shardedCluster) setMaxDelay(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -80,8 +88,18 @@ func (c *shardedCluster) transmit() {
 }
 
 func (c *shardedCluster) Forward(ctx context.Context, p int, req *wire.Request, reply *wire.Response) error {
+	return c.send(ctx, c.nodes[c.leaders[p].Load()], req, reply)
+}
+
+func (c *shardedCluster) ForwardTo(ctx context.Context, node string, req *wire.Request) ([]byte, error) {
+	var reply wire.Response
+	err := c.send(ctx, c.nodes[node[0]-'0'], req, &reply)
+	return reply.Body, err
+}
+
+func (c *shardedCluster) send(ctx context.Context, node *Hub, req *wire.Request, reply *wire.Response) error {
 	c.transmit()
-	err := servePoll(ctx, c.nodes[c.leaders[p].Load()], req, reply)
+	err := servePoll(ctx, node, req, reply)
 	c.transmit()
 	c.polls.Add(1)
 	c.replyBytes.Add(int64(len(reply.Body)))

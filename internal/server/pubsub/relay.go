@@ -19,8 +19,8 @@ const (
 	connectEvery = 5 * time.Millisecond
 )
 
-// A relay brings key changes on other nodes to this process's clients, as keyspace events and as
-// invalidations for client-side caching.
+// A relay brings key changes on other nodes to this process's clients, as invalidations for
+// client-side caching.
 //
 // The leader of each partition records its recent changes in a feed, a bounded in-memory buffer
 // (see feed.go). The relay long-polls every feed, passing the position at which the previous reply
@@ -29,8 +29,8 @@ const (
 // and the relay invalidates all cached keys in hub.proxied, the table of keys that its clients have
 // read. A client may therefore receive a needless invalidation, but never misses one.
 //
-// The relay runs only while it has users, which are clients that track keys or subscribe to
-// keyspace events. It has one supervisor goroutine and a poller for each partition.
+// The relay runs only while it has users, which are clients that track keys. It has one supervisor
+// goroutine and a poller for each partition.
 type relay struct {
 	hub     *Hub
 	work    sync.WaitGroup

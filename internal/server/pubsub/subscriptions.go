@@ -1,7 +1,6 @@
 package pubsub
 
 import (
-	"bytes"
 	"maps"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/glob"
@@ -57,15 +56,7 @@ func (c *Client) Names(kind Kind) (names [][]byte) {
 // IsEventChannel reports whether a subscription to the given channel or pattern could receive
 // keyspace events.
 func IsEventChannel(kind Kind, name []byte) bool {
-	if kind == Pattern {
-		// A pattern such as "*" or "__k*" can match event channels, because the text before its
-		// first wildcard is a prefix of their names.
-		literal := glob.LiteralPrefix(name)
-		if bytes.HasPrefix([]byte(eventChannels), literal) || bytes.HasPrefix([]byte(fieldChannels), literal) {
-			return true
-		}
-	}
-	return kind != Sharded && hasEventPrefix(name)
+	return mayReceiveEvents(kind, name, "KE"+fieldLetters)
 }
 
 // Subscribe subscribes the client to a channel or pattern, unless it is already subscribed. The

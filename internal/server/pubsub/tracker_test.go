@@ -35,6 +35,7 @@ func (*testNode) MaxPartitions() int                { return 1 }
 func (*testNode) PartitionCount() int               { return 1 }
 func (*testNode) PartitionOf([]byte) int            { return 0 }
 func (*testNode) Leads(int) bool                    { return true }
+func (*testNode) IsFollower(int) bool               { return false }
 func (*testNode) HasReplica(int) bool               { return true }
 func (*testNode) VersionOffset() wire.VersionOffset { return 0 }
 func (*testNode) LogPosition(int, uint64) uint64    { return 0 }
@@ -194,8 +195,9 @@ func TestNoLoop_DropsOnlyOwnWritesWheneverTheyArrive(t *testing.T) {
 
 // testCluster is a fake Cluster that forwards a relay's polls to the leader's Hub.
 type testCluster struct {
-	leader atomic.Pointer[Hub] // nil if no node responds
-	delay  atomic.Int64        // added to each request
+	Cluster                     // only keyspace events need the other methods
+	leader  atomic.Pointer[Hub] // nil if no node responds
+	delay   atomic.Int64        // added to each request
 }
 
 func (*testCluster) Connect()           {}
@@ -224,7 +226,8 @@ func servePoll(ctx context.Context, leader *Hub, req *wire.Request, reply *wire.
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(q.Watch.WaitMs)*time.Millisecond)
 	defer cancel()
-	reply.Body = leader.ReadEvents(ctx, int(q.Watch.Partition), q.Watch.From.Index, q.Filter)
+	pinned := req.Consistency == wire.Local
+	reply.Body = leader.ReadEvents(ctx, int(q.Watch.Partition), q.Watch.From.Index, q.Filter, pinned)
 	return nil
 }
 

@@ -117,6 +117,10 @@ func (s *frontEnd) queueCommand(spec *command.Spec, args [][]byte, err error) {
 		s.postpone(args)
 		return
 	}
+	if err == nil && s.queuedAwaitsEvents(spec, args) {
+		s.retrySoon(args)
+		return
+	}
 	if err == nil && spec.Tag == command.TagSelect {
 		if _, invalid := parseSelect(s, args); invalid == request.ErrNoDatabase {
 			args = request.RejectSelect(args)

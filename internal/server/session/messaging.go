@@ -39,7 +39,7 @@ func (ms *Messaging) init(p *Process, connections *Connections) {
 
 // newHub creates a Pub/Sub hub that is connected to the server's node and cluster, if it has them.
 func (ms *Messaging) newHub() *pubsub.Hub {
-	o := pubsub.Options{Buffers: ms.process.Buffers}
+	o := pubsub.Options{Buffers: ms.process.Buffers, Disconnect: ms.disconnect}
 	if ms.process.HasNode() {
 		o.Node = hubNode{ms.process.Local.State, ms.process.Local.Partitions}
 	}
@@ -115,6 +115,9 @@ func (ms *Messaging) Swapped() {
 	ms.process.Engine.Swapped()
 	ms.Hub.AllChanged()
 }
+
+// SkippedChanges implements store.Observer.
+func (ms *Messaging) SkippedChanges(partition int) { ms.Hub.ReplicaReplaced(partition) }
 
 // Cleared implements store.Observer. The store calls it when keys are removed in bulk, as by
 // FLUSHALL.

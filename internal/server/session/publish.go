@@ -78,8 +78,10 @@ func (ms *Messaging) visitLastApplied(visit func(partition int, index, term uint
 
 // disconnectSubscribers closes all subscribers' connections. The bus calls it when they may have
 // missed a message.
-func (ms *Messaging) disconnectSubscribers() {
-	subscribers := ms.Hub.Subscribers()
+func (ms *Messaging) disconnectSubscribers() { ms.disconnect(ms.Hub.Subscribers()) }
+
+// disconnect closes the connections of the given subscribers, which may have missed a message.
+func (ms *Messaging) disconnect(subscribers map[uint64]bool) {
 	for _, ses := range ms.connections.Open() {
 		if subscribers[ses.ID] {
 			// No message may follow the gap, but the client may still be owed replies.

@@ -80,7 +80,8 @@ type host struct{ request.Host }
 
 func (host) AwaitMessages(_ uint64, done func(error)) { done(nil) }
 
-func (host) ReportsMisses() bool { return false }
+func (host) ReportsMisses() bool   { return false }
+func (host) PublishesEvents() bool { return false }
 
 func (host) TakeBuffers(account *budget.Account, n int) error {
 	account.Add(n)
