@@ -190,6 +190,8 @@
 //	rolling       The pubsub guarantees hold while the nodes restart gracefully, one at a time. These
 //	              runs have no faults.
 //	bursts        The pubsub guarantees hold with small buffers and bursts on an unrelated channel.
+//	events        A subscriber to keyspace events on any node or router receives every event once, or is
+//	              disconnected. Bursts, leader transfers and splits disconnect nobody (workload_events.go).
 //	pipelines     Writes, transactions and scripts that are pipelined to a client port take effect once
 //	              and in order. If a request with an unknown outcome did not take effect, no later one does.
 //	small-buffers Requests with large replies take effect once and in order although they are rejected and

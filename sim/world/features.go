@@ -35,6 +35,7 @@ var outageFeatures = []feature{
 	{featureTogether, 3, ""},
 	{featurePubSub, 2, ""},
 	{featureBursts, 6, ""},
+	{featureEvents, 4, ""},
 	{featureQueues, 2, ""},
 	{featureIdleWorkers, 20, "single,bursts"}, // small buffers cannot hold that many connections
 	{featureStreams, 6, ""},

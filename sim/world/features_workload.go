@@ -23,6 +23,7 @@ const (
 	featurePubSub       = "pubsub"
 	featureRolling      = "rolling" // like pubsub, but with graceful restarts instead of faults
 	featureBursts       = "bursts"  // with pubsub or rolling, sends large messages through small buffers
+	featureEvents       = "events"  // also enables keyspace events on the nodes
 	featurePipelines    = "pipelines"
 	featureLogins       = "logins" // also gives each node a users file
 	featureExpiry       = "expiry"
@@ -93,4 +94,6 @@ var workloadFeatures = []feature{
 	// The features that exclude small buffers need many connections, large requests or a certain
 	// amount of data.
 	{featureSmallBuffers, 5, "large,idle-workers,full-memory,outgrown,short-memory,nearly-full,cache,retention,bursts"},
+	// A power failure must not undo a write, and the bursts of events need memory and disk space.
+	{featureEvents, 4, "everysec,never,cache,retention,full-memory,outgrown,short-memory,nearly-full,small-buffers"},
 }

@@ -57,6 +57,9 @@ func (m *machine) config(l *processRun) vegadb.Config {
 		c.MemoryLimit = cacheLimit
 		c.Eviction = "volatile-lru"
 	}
+	if cfg.uses(featureEvents) {
+		c.KeyspaceEvents = eventsSetting
+	}
 	if cfg.sendsBursts() {
 		c.BufferLimit = burstBuffers
 	}

@@ -77,6 +77,8 @@ func (w *World) startWorkloads(ctx context.Context) {
 			start(newObjects(w, name, streamModel, streamStep, readStream))
 		case featurePubSub, featureRolling:
 			pubsub()
+		case featureEvents:
+			start(newKeyspaceEvents(w))
 		case featurePipelines:
 			start(&pipelines{w: w})
 		case featureSmallBuffers:

@@ -94,7 +94,7 @@ func announcedList(i int) string { return fmt.Sprint("announced-", i) }
 func newMessages(w *World) *messages {
 	l := &messages{w: w, network: w.net.Start("10.0.9.2")}
 	l.router = &machine{address: pubsubRouterHost, running: &processRun{ready: true}}
-	l.faultsBefore = l.faults()
+	l.faultsBefore = l.w.faultCount()
 	l.publishers = []*user{w.newUser(featurePubSub, 0)}
 	for i, port := range []string{routerPort, clientPort, clientPort, clusterPort} {
 		l.publishers = append(l.publishers, w.newUser(featurePubSub, i+1).useRedis(port))
@@ -131,13 +131,6 @@ func (l *messages) run(ctx context.Context) {
 	}
 }
 
-func (l *messages) faults() (n int) {
-	for _, count := range l.w.result.Figures.Faults {
-		n += int(count)
-	}
-	return n
-}
-
 // graceful reports whether the run has so far been free of anything that would justify
 // disconnecting a subscriber.
 func (l *messages) graceful() bool {
@@ -148,7 +141,7 @@ func (l *messages) graceful() bool {
 	// Overlapping bursts can exhaust a node's buffers. It then closes the connections of other
 	// servers too, and falls behind as if it were unreachable.
 	overloaded := c.sendsBursts() && l.w.buffersRanOut
-	return c.Faults == "none" && l.faults() == l.faultsBefore && !disturbs && !overloaded
+	return c.Faults == "none" && l.w.faultCount() == l.faultsBefore && !disturbs && !overloaded
 }
 
 // calm reports whether the run has so far been free of anything that would justify an error, a delay

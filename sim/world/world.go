@@ -270,6 +270,14 @@ func (w *World) liveness() (context.Context, context.CancelFunc) {
 	return timeLimit(time.Duration(w.cfg.LivenessMs) * time.Millisecond)
 }
 
+// faultCount returns the number of faults that have been injected so far.
+func (w *World) faultCount() (n int) {
+	for _, count := range w.result.Figures.Faults {
+		n += int(count)
+	}
+	return n
+}
+
 // countEvent records an event in the run's statistics.
 func (w *World) countEvent(what string) { w.result.Figures.Events.add(what, 1) }
 
