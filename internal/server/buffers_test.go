@@ -114,6 +114,36 @@ func TestBufferLimit_SmallRequestsWorkWhenItIsUsedUp(t *testing.T) {
 	}
 }
 
+// The requests that fill a node's buffers may be waiting for their messages to be delivered, so the
+// node must still accept the bus's pushes, even if they arrive in pieces.
+func TestBufferLimit_MessagesFromOtherServersArriveWhenItIsUsedUp(t *testing.T) {
+	h := harness.New(t, smallBuffers())
+	defer h.Server.Messaging.Bus.Close()
+	subscriber := h.Connect()
+	subscriber.Exchange("SUBSCRIBE news\r\n")
+	node := h.ConnectNative()
+	node.Session.State.FromNode = true
+	h.Server.Buffers.Add(testBufferLimit)
+
+	push := wire.Exchange{Records: []wire.Record{{
+		Position: wire.Position{Stream: 1, Seq: 1},
+		Messages: []wire.Message{{Channel: []byte("other"), Payload: make([]byte, 200<<10)}},
+	}, {
+		Position: wire.Position{Stream: 1, Seq: 2},
+		Messages: []wire.Message{{Channel: []byte("news"), Payload: []byte("hello")}},
+	}}}
+	for piece := range slices.Chunk(harness.Frame(1, wire.OpExchange, 0, push.Append(nil)), 64<<10) {
+		node.Session.Input(piece)
+	}
+	node.Settle()
+	if reply := node.One(node.Frames()); reply.Status != wire.OK {
+		t.Fatalf("status of the push = %v, want OK", reply.Status)
+	}
+	if got := subscriber.Pushed(); !strings.Contains(got, "hello") {
+		t.Errorf("the subscriber received %q, want the message", got)
+	}
+}
+
 // When the buffers are nearly full, a request from another connection must still succeed, because
 // the server frees the memory of the connection that is using the most.
 func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {

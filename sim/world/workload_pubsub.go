@@ -138,17 +138,20 @@ func (l *messages) graceful() bool {
 	// A restart can leave too few nodes with a history if it coincides with a change of the members.
 	losesHistory := c.uses(featureMembers) && (c.uses(featureSingle) || c.uses(featureRolling))
 	disturbs := losesHistory || c.uses(featureAddresses) || c.uses(featureLongEntries)
-	// Overlapping bursts can exhaust a node's buffers. It then closes the connections of other
-	// servers too, and falls behind as if it were unreachable.
-	overloaded := c.sendsBursts() && l.w.buffersRanOut
-	return c.Faults == "none" && l.w.faultCount() == l.faultsBefore && !disturbs && !overloaded
+	return c.Faults == "none" && l.w.faultCount() == l.faultsBefore && !disturbs
+}
+
+// steady reports whether the run is graceful and the same nodes have been running throughout. After
+// a lasting fault, a node may still be reconnecting when the workload starts.
+func (l *messages) steady() bool {
+	c := &l.w.cfg
+	return l.graceful() && !c.uses(featureRolling) && !c.uses(featureMembers) && !c.uses(featureLasting)
 }
 
 // calm reports whether the run has so far been free of anything that would justify an error, a delay
-// or an inexact count. After a lasting fault, a node may still be reconnecting when the workload starts.
+// or an inexact count. Overlapping bursts can exhaust a node's buffers, which publishers may notice.
 func (l *messages) calm() bool {
-	c := &l.w.cfg
-	return l.graceful() && !c.uses(featureRolling) && !c.uses(featureMembers) && !c.uses(featureLasting)
+	return l.steady() && !(l.w.cfg.sendsBursts() && l.w.buffersRanOut)
 }
 
 // publish pipelines up to three messages and then reads the replies. Sometimes it follows them with
@@ -338,7 +341,7 @@ func (l *messages) listen(ctx, request context.Context, u *user, server *machine
 	s.open = false
 	serverStays := server.ready() && server.running == c.run && !server.leaving
 	// Publishers do not wait for a node that has only just started, so it may miss a whole burst.
-	mustStay := l.calm() || (l.graceful() && !l.w.cfg.sendsBursts())
+	mustStay := l.steady() || (l.graceful() && !l.w.cfg.sendsBursts())
 	if ctx.Err() == nil && s.leftAt == 0 && serverStays && mustStay {
 		l.w.fail("pubsub rule 6, no needless close: %s was closed without any fault: %+v", s.name, reply)
 	}

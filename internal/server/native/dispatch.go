@@ -95,7 +95,7 @@ func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 	if err == nil {
 		err = s.admitHeader(req)
 	}
-	if err == nil {
+	if err == nil && req.Op != wire.OpExchange { // exchange reserves its own memory
 		err = s.reserveForRequest(req)
 	}
 	if err == nil {
