@@ -106,6 +106,8 @@ type Bus struct {
 	start  sync.Once
 	wakeup chan struct{}
 
+	startedAt time.Time
+
 	// inbox holds newly applied log entries that carry messages, and tables holds the other
 	// servers' subscriptions. Each has its own lock.
 	inbox  inbox
@@ -184,6 +186,7 @@ type waiter struct {
 func New(o Options) *Bus {
 	b := &Bus{o: o, server: newID(), wakeup: make(chan struct{}, 1), lastTick: time.Now(), now: time.Minute}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
+	b.startedAt = b.lastTick
 	b.firstEntries = logPositions{}
 	b.epoch = o.Epoch()
 	b.history.init()

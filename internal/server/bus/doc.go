@@ -93,6 +93,7 @@
 //	an open server   a record that was discarded  staleTimeout    loss, if the gap blocks anything
 //	pulled records   nodes that did not restart   lossTimeout     loss
 //	a follower       the leader to send a chunk   takeoverTime    the follower sends it
+//	a retry          a node's queue report        lagTimeout      that node is lagging
 //	a chunk          other partitions             orderTimeout    it is sent out of order (see Bus.awaitsMarks)
 //	a chunk          another replica's chunks     orderTimeout    loss on all servers
 //	inherited chunk  a replica that kept running  inheritedWait   loss, unless it is known to be old
@@ -120,7 +121,8 @@
 // applies the entry (logged.go). The leader sends them immediately, and the other replicas send
 // them only if they have not arrived after a delay. Receivers discard duplicates by the entry's
 // term and index. The index alone would not do, because a partition reuses indexes after a power
-// failure has destroyed the end of its log.
+// failure has destroyed the end of its log. The reply to a retried request waits for the queues of all
+// reachable nodes, because its entry is unknown (retries.go).
 //
 // Delivery is recorded only in memory. A replica therefore never sends the messages of an entry that
 // may have been committed before its own process started. If no other replica sends them either,

@@ -557,21 +557,19 @@ func (b *Bus) Announce(token uint64, messages []wire.Message) {
 }
 
 // Await calls done once the messages of the commit with the given token have been delivered. If
-// token is 0, it waits for the messages of all entries that this node has applied. That case is
-// used for a retried request, whose original commit is unknown.
+// token is 0, it waits for the messages of all entries that have been applied. That case is used
+// for a retried request, whose original commit is unknown (see retries.go).
 func (b *Bus) Await(token uint64, done Done) {
 	b.lock()
 	b.takeInbox()
 	w := waiter{mark: token, done: done, ready: func() bool { return b.history.hasMark(token) }}
 	if token == 0 {
-		// Nothing is queued or was queued recently, so there are no messages to wait for.
-		if b.now-b.queues.usedAt > lossTimeout && b.queues.bytes == 0 {
-			b.mu.Unlock()
-			done(0, nil)
-			return
-		}
-		newest := b.queues.newest()
-		w.ready = func() bool { return allDispatched(newest) }
+		w.ready = b.retryCondition()
+	}
+	if w.ready == nil {
+		b.mu.Unlock()
+		done(0, nil)
+		return
 	}
 	b.await(w)
 	b.unlock()
