@@ -21,6 +21,12 @@ func TestWorkloads_EveryWorkloadMakesProgress(t *testing.T) {
 	)
 }
 
+// The assertions are the calm phase's limits on latency, and the linearizability of the deletions.
+func TestCalm_NoRequestWaitsForATimer(t *testing.T) {
+	passUntil(t, 1, "-nodes 3 -partitions 3 -rate 1 -faults none -features calm,deletions -safety-ms 2000",
+		"calm phases", "deletions: ok")
+}
+
 func TestLocks_SurviveLongOutagesAndCancellations(t *testing.T) {
 	passUntil(t, 5, "-features outages,locks -outage-ms 40000",
 		"locks: fenced write", "locks: write rejected", "locks: wait canceled", "locks: held after cancellation")

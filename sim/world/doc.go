@@ -24,6 +24,7 @@
 // # Phases of a run
 //
 //	start      One to five machines form a cluster, or more with -nodes or -max-nodes.
+//	calm       In some runs, clients try each feature in the idle cluster, and time every step (calm.go).
 //	drills     Some runs inject individual faults that the cluster must tolerate (drills.go).
 //	sickness   Some runs make a minority of the nodes sick, or all nodes equally slow (sick_nodes.go).
 //	blackouts  With fsync everysec or never, power failures may lose only the newest writes (power.go).
@@ -146,6 +147,12 @@
 //  16. No node is held back before the run's first fault, and no more than a minority of a group stays
 //     held back. A distant zone is not reported as a fault.
 //
+// The following rule holds in the calm phase, before the first fault (calm.go):
+//
+//  17. No request waits for a timer. A write, a read or transaction across partitions, or a message
+//     is answered within 10 ms. A blocked pop, a subscriber, a tracking client, a watch and the change
+//     feed learn of it within another 10 ms, and no subscriber is disconnected.
+//
 // # Not in the model
 //
 //   - Disks that report a successful fsync but lose the data, and nodes that send incorrect
@@ -172,6 +179,7 @@
 //	serial        EXEC, WATCH, Transact, scripts, MSET, MGET, moves and pops take effect once, and are
 //	              strictly serializable together with single-key commands (packages checker and listappend).
 //	databases     FLUSHDB and SWAPDB, and KEYS and DBSIZE within a script, are atomic across all partitions.
+//	deletions     MGET, EXISTS and read-only transactions across partitions never see a deleted value.
 //	lanes         Scripts that are pipelined on a connection take effect in order, even if in-flight
 //	              batches of jobs fail.
 //	queues        Lists are linearizable, even with large elements and blocking pops. A retried pop
@@ -189,7 +197,8 @@
 //	              disconnected and subscriber counts are exact (check_pubsub.go).
 //	rolling       The pubsub guarantees hold while the nodes restart gracefully, one at a time. These
 //	              runs have no faults.
-//	bursts        The pubsub guarantees hold with small buffers and bursts on an unrelated channel.
+//	bursts        The pubsub guarantees hold with small buffers and bursts on an unrelated channel. Without
+//	              faults, subscribers stay connected even if the bursts exhaust a node's buffers.
 //	events        A subscriber to keyspace events on any node or router receives every event once, or is
 //	              disconnected. Bursts, leader transfers and splits disconnect nobody (workload_events.go).
 //	pipelines     Writes, transactions and scripts that are pipelined to a client port take effect once

@@ -14,6 +14,8 @@ const (
 
 	featureHealthy = "healthy" // a node may be destroyed whenever the status is healthy
 
+	featureCalm = "calm" // before any fault, no request may wait for a timer; see calm.go
+
 	featureOutages    = "outages"    // long outages replace the random faults; see outages.go
 	featureLiveness   = "liveness"   // the liveness check follows the random faults; see liveness.go
 	featureUnattended = "unattended" // lost nodes are left to the replace-after setting
@@ -103,4 +105,5 @@ var clusterFeatures = []feature{
 	{featureCatchUp, 8, "single,auto-splits,large"},
 	{featureLiveness, 4, ""},
 	{featureSick, 6, "single,lasting,bridge,black-hole,revocation"},
+	{featureCalm, 4, ""},
 }

@@ -15,6 +15,7 @@ const (
 	featureAcross       = "across" // spreads the keys of serial over all partitions, not one hash tag
 	featureTraps        = "traps"  // protocol steps trigger faults; see triggered_faults.go
 	featureDatabases    = "databases"
+	featureDeletions    = "deletions"
 	featureLanes        = "lanes"
 	featureQueues       = "queues"
 	featureLocks        = "locks"
@@ -61,6 +62,7 @@ var workloadFeatures = []feature{
 	{featureAcross, 1, ""},
 	{featureTraps, 2, ""},
 	{featureDatabases, 8, ""},
+	{featureDeletions, 7, ""},
 	{featureLanes, 7, ""},
 	{featureQueues, 7, ""},
 	{featureSorted, 10, ""},

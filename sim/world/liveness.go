@@ -71,7 +71,7 @@ type server struct {
 
 const livenessRouterHost = "10.0.2.9"
 
-// startLivenessRouter starts the router for the liveness check, and connects a Go client to it.
+// startLivenessRouter starts the router for the trials, and connects a Go client to it.
 func (w *World) startLivenessRouter() bool {
 	w.router = &server{port: routerPort}
 	w.router.machine = &machine{address: livenessRouterHost, running: &processRun{ready: true}}
@@ -94,6 +94,8 @@ type livenessCheck struct {
 	servers   []*server // the nodes, followed by the router
 	tags      []string  // one hash tag for each partition that has a majority
 	hasMeta   bool      // whether the meta group has a majority
+	// stepLimit is the time allowed for each request or push of a trial. Zero means no limit.
+	stepLimit time.Duration
 }
 
 // checkLiveness runs all trials that must succeed while the absent machines have a fault. It takes
@@ -125,15 +127,7 @@ func (w *World) checkLiveness(situation string, absent ...*machine) {
 	if !hasMajority(members) || len(w.result.Broken) > 0 {
 		return
 	}
-	for i, m := range w.present() {
-		if m.joined && !m.leaving && !slices.Contains(absent, m) {
-			c.nodes = append(c.nodes, &server{m, clientPort, w.clients[i%len(w.clients)].client})
-		}
-	}
-	c.servers = slices.Clone(c.nodes)
-	if !slices.Contains(absent, w.router.machine) {
-		c.servers = append(c.servers, w.router)
-	}
+	c.findServers(absent)
 	w.log.Info("LIVENESS " + situation)
 	var all sync.WaitGroup
 	for _, t := range trials {
@@ -145,6 +139,19 @@ func (w *World) checkLiveness(situation string, absent ...*machine) {
 	}
 	all.Wait()
 	w.countEvent("liveness checks")
+}
+
+// findServers lists the nodes and the router on which trials run.
+func (c *livenessCheck) findServers(absent []*machine) {
+	for i, m := range c.present() {
+		if m.joined && !m.leaving && !slices.Contains(absent, m) {
+			c.nodes = append(c.nodes, &server{m, clientPort, c.clients[i%len(c.clients)].client})
+		}
+	}
+	c.servers = slices.Clone(c.nodes)
+	if !slices.Contains(absent, c.router.machine) {
+		c.servers = append(c.servers, c.router)
+	}
 }
 
 // require starts an attempt of a trial on server i every second, and fails the run unless one of

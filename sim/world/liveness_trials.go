@@ -38,11 +38,23 @@ func (t *trial) eachKey() (keys []string) {
 // anyKey returns a new key in one partition that has a majority.
 func (t *trial) anyKey() string { return pick(t.operator.rng, t.eachKey()) }
 
+// checkStep fails the trial if a step that started at began has exceeded stepLimit.
+func (t *trial) checkStep(began time.Time, format string, args ...any) {
+	t.log.Debug("STEP", "took", time.Since(began).Microseconds(), "what", fmt.Sprintf(format, args...))
+	if took := time.Since(began); t.err == nil && t.stepLimit != 0 && took > t.stepLimit {
+		t.err = fmt.Errorf("%s %w: %v, against a limit of %v", fmt.Sprintf(format, args...), errSlow, took, t.stepLimit)
+	}
+}
+
+// errSlow marks the error of a trial in which a step exceeded stepLimit.
+var errSlow = errors.New("took too long")
+
 // expect sends a command, and returns its reply, which must start with want.
 func (t *trial) expect(c *redisConn, want string, command ...string) string {
 	if t.err != nil {
 		return ""
 	}
+	defer t.checkStep(time.Now(), "%.40q on %s", command, c.only.address)
 	reply := c.do(t.ctx, command...)
 	if errorOf(reply) != nil || !strings.HasPrefix(reply.Got, want) {
 		t.err = fmt.Errorf("%q on %s returned %q", command, c.only.address, reply.Got+reply.Error)
@@ -56,6 +68,7 @@ func (t *trial) expectPush(want string) {
 	if t.err != nil {
 		return
 	}
+	defer t.checkStep(time.Now(), "the arrival of %.40q", want)
 	deadline := time.Now().Add(silenceLimit)
 	reply := t.here.receive(deadline)
 	if !strings.HasPrefix(reply.Got, want) {
@@ -97,14 +110,17 @@ func (t *trial) scripts() {
 }
 
 // queues blocks a worker, and then pushes the element that must wake it.
-func (t *trial) queues() {
-	key := t.anyKey()
+func (t *trial) queues() { t.wakeWorker(t.anyKey()) }
+
+// wakeWorker blocks a worker on the given lists, and then pushes an element to one of them.
+func (t *trial) wakeWorker(keys ...string) {
+	key := pick(t.operator.rng, keys)
 	t.expect(t.here, "0", "llen", key)
 	if t.err != nil {
 		return
 	}
 	deadline, _ := t.ctx.Deadline()
-	t.here.write(deadline, "blpop", key, "0")
+	t.here.write(deadline, slices.Concat([]string{"blpop"}, keys, []string{"0"})...)
 	time.Sleep(10 * time.Millisecond)
 	t.expect(t.there, "1", "rpush", key, "job")
 	t.expectPush(array(key, "job"))
@@ -146,6 +162,7 @@ func (t *trial) watches() {
 	if t.err != nil {
 		return
 	}
+	defer t.checkStep(time.Now(), "the arrival of the change")
 	for _, t.err = range watch.Changes(t.ctx) {
 		return
 	}

@@ -62,6 +62,8 @@ func (w *World) startWorkloads(ctx context.Context) {
 			start(w.workloads.serial)
 		case featureDatabases:
 			start(&databases{w: w})
+		case featureDeletions:
+			start(deletions{newObjects(w, name, deletionsModel, nil, readScattered)})
 		case featureLanes:
 			start(lanes{newObjects(w, featureLanes, laneModel, nil, readAccounts)})
 		case featureQueues:

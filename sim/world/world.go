@@ -157,7 +157,7 @@ func (w *World) startCluster() bool {
 	if len(w.machines) > 1 && !w.cfg.uses(featureTogether) {
 		_ = w.operator.set("leaders", "spread") // the run is valid with either placement
 	}
-	return w.awaitConvergence() && w.runDrills() && w.awaitWritable()
+	return w.awaitConvergence() && w.calmPhase() && w.runDrills() && w.awaitWritable()
 }
 
 // runPhases executes all phases of a regular run, as described in the package documentation. In the
