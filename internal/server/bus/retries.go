@@ -56,9 +56,9 @@ func (s *queueSurvey) isDone(b *Bus) bool {
 		if s.applied[p] == nil && b.now-s.since > lagTimeout {
 			p.lagging = true
 		}
-		isUnreachable := p.failing || (p.lagging && s.applied[p] == nil)
+		isSkipped := p.failing || b.isSick(p) || (p.lagging && s.applied[p] == nil)
 		isCleared := s.clearedAt[p] != 0 && p.syncedAt >= s.clearedAt[p]
-		done = done && (isUnreachable || isCleared)
+		done = done && (isSkipped || isCleared)
 	}
 	return done
 }
