@@ -86,9 +86,12 @@ func (r *row) hugeCollections(t *testing.T, h hugeType) {
 }
 
 // nearlyFull reports whether the data has reached 95% of its limit.
-func (r *row) nearlyFull(c *resptest.Client) bool {
+func (r *row) nearlyFull(c *resptest.Client) bool { return r.holds(c, 95) }
+
+// holds reports whether the data has reached the given percentage of maxmemory.
+func (r *row) holds(c *resptest.Client, percent int) bool {
 	info := memoryInfo(c)
-	return info["used_memory"] >= info["maxmemory"]/100*95
+	return info["used_memory"] >= info["maxmemory"]/100*percent
 }
 
 // download fetches an RDB file the way "redis-cli --rdb" does, and returns the number of keys in

@@ -23,6 +23,9 @@
 //	size/burst-jobs         200 workers pop a large job each; no job may be lost
 //	size/burst-batches      the same with many small jobs
 //
+// The rows size/crowds/node, size/crowds/follower and size/crowds/router send the crowds that need
+// the most memory, and check that slow readers do not starve a fast one.
+//
 // The package also contains the test behind "make test-large", which takes a cluster with gigabytes
 // of data through routine operations.
 package memory

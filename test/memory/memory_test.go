@@ -83,6 +83,12 @@ func TestFullContainer_SurvivesAndLosesNothing(t *testing.T) {
 			}
 			onEmptyNodes("burst-jobs", func(r *row, t *testing.T) { r.burst(t, 1) })
 			onEmptyNodes("burst-batches", func(r *row, t *testing.T) { r.burst(t, 100) })
+			for _, route := range []string{"node", "follower", "router"} {
+				t.Run("crowds/"+route, func(t *testing.T) {
+					rows++
+					checkCrowds(t, mebibytes*mib, route)
+				})
+			}
 			t.Run("catch-up-crash", func(t *testing.T) {
 				rows++
 				startRow(t, mebibytes*mib, 3, dataType{}, "--partitions", "2").crashAfterCatchUp(t)
