@@ -94,9 +94,17 @@ func (p *Pipeline) isRetriable(c *Call) bool {
 // attempt causes no traffic, and a short pause makes for a quick failover. It must not be modified.
 var connectPauses = backoff.Bounds{First: time.Millisecond, Last: 32 * time.Millisecond}
 
-// maxBudgetPause limits the pause of a write whose reply the partition had no space to store. Other
-// clients compete for that space, so a write that backed off further would starve.
-const maxBudgetPause = 20 * time.Millisecond
+// budgetPause returns the pause of a write whose reply the partition had no space to store. usual is
+// the pause that other rejections would get, and took is the duration of the attempt.
+//
+// Other clients compete for that space, so the pause does not keep growing, or the write would starve.
+// However, the node has executed the write in vain, and only a few of the attempts that are in flight
+// together can succeed. A pause of several round trips keeps most of a crowd off the node.
+func budgetPause(usual, took time.Duration, random uint64) time.Duration {
+	const maxUsual, roundTrips, maxPause = 20 * time.Millisecond, 8, time.Second
+	usual = min(usual, backoff.Jitter(maxUsual, random))
+	return max(usual, backoff.Jitter(min(roundTrips*took, maxPause), random))
+}
 
 // backOff schedules the next attempt of a call that has failed.
 func (p *Pipeline) backOff(c *Call) {
@@ -120,7 +128,7 @@ func (p *Pipeline) backOff(c *Call) {
 	case r.Outcome != retry.Replied:
 		next.Wait = a.connectPause.NextJittered(connectPauses, random)
 	case r.Reason == wire.ReplyBudget:
-		next.Wait = min(next.Wait, backoff.Jitter(maxBudgetPause, random))
+		next.Wait = budgetPause(next.Wait, p.now.Sub(a.sentAt), random)
 	}
 	if r.Reason == wire.NoMemory || r.Reason == wire.ReplyBudget { // the node is short of memory
 		p.recordWait(c, p.now.Sub(a.sentAt)+next.Wait)
