@@ -153,6 +153,38 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	}
 }
 
+// An event loop lends its spare output buffers to any connection that has work to do, and a large
+// reply leaves a large spare buffer behind. A connection that has nothing to send must not keep
+// that buffer, because nobody is charged for it.
+func TestEventLoop_WaitingConnectionDoesNotKeepALargeBuffer(t *testing.T) {
+	const clients, valueBytes = 100, 100 << 10
+	requests := map[string]string{"blocked": "BLPOP list 0\r\n", "incomplete": "GET"}
+	for name, request := range requests {
+		t.Run(name, func(t *testing.T) {
+			h := harness.New(t, harness.Options{})
+			listen(h, "loops")
+			dialRESP(h).Want("+OK", "SET", "big", strings.Repeat("x", valueBytes))
+			reply := make([]byte, len(fmt.Sprintf("$%d\r\n\r\n", valueBytes))+valueBytes)
+			before := memoryInUse()
+			for range clients {
+				conn := dial(h)
+				write(t, conn, "GET big\r\n")
+				if _, err := io.ReadFull(conn, reply); err != nil {
+					t.Fatal(err)
+				}
+				received := h.Server.Stats.Snapshot().ReceivedBytes
+				write(t, conn, request)
+				suite.Eventually(t, "the request has arrived", func() bool {
+					return h.Server.Stats.Snapshot().ReceivedBytes > received
+				})
+			}
+			if each := (memoryInUse() - before) / clients; each > valueBytes/2 {
+				t.Errorf("a waiting connection holds %d bytes, want at most %d", each, valueBytes/2)
+			}
+		})
+	}
+}
+
 func memoryInUse() int64 {
 	runtime.GC()
 	var m runtime.MemStats

@@ -90,6 +90,7 @@ func (l *streamConn) nextOutput(spare []byte, readerGone bool) (out []byte, last
 	}
 	// Move any further replies that are ready from the session to the backlog.
 	st := l.stash()
+	l.ses.Reclaim()
 	if out == nil {
 		out = l.unsent.next()
 		l.unsent.consume(len(out))

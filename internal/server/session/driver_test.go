@@ -47,3 +47,12 @@ func TestClose_FreesBuffersWhileSessionIsReachable(t *testing.T) {
 	// above.
 	runtime.KeepAlive(pending)
 }
+
+// Only the length of a reply that waits for the log is charged, so it must not keep a large buffer.
+func TestGate_ShortReplyDoesNotKeepALargeBuffer(t *testing.T) {
+	var g Gate
+	g.delay(append(make([]byte, 0, 1<<20), "+OK\r\n"...))
+	if kept := g.Delayed[0].buf; string(kept) != "+OK\r\n" || cap(kept) > KeepBufferBytes {
+		t.Errorf("the gate keeps %q in a buffer of %d bytes, want +OK in a small one", kept, cap(kept))
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
@@ -88,10 +89,6 @@ func (s *Session) NextOutput() []byte { return s.nextOutput(true) }
 // which means that the socket has accepted all earlier output.
 func (s *Session) nextOutput(drained bool) []byte {
 	out := s.takeSafe(drained)
-	if s.Gate.messages > 0 && out == nil && cap(s.Out.Buf) > KeepBufferBytes {
-		// A waiting subscriber must not hold on to the empty buffer that the driver lent it.
-		s.Out.Buf = nil
-	}
 	if s.Memory.Charged > 0 || s.Out.Charged() > 0 {
 		s.Memory.Recount() // from here on, the driver charges for the output
 	}
@@ -156,9 +153,9 @@ func (g *Gate) delay(out []byte) (ready []byte) {
 		out = append(rest, out[offset:]...)
 		g.ready = g.ready[:0]
 	}
-	if g.messages > 0 && cap(out) > 2*len(out) {
-		// The output may wait for a long time, and only its length is charged, so release the
-		// excess capacity.
+	// The output may wait for a long time, and only its length is charged, so release the excess
+	// capacity. The driver may have lent the session a buffer of several megabytes for one "+OK".
+	if cap(out) > 2*len(out) && (g.messages > 0 || cap(out) > budget.Small) {
 		out = bytes.Clone(out)
 	}
 	if len(out) > 0 {
