@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/netloop"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
@@ -212,6 +213,38 @@ func TestBackpressure_LoginReplyIsSentBeforeAProtocolError(t *testing.T) {
 	if !(&session.Connection{Session: c.Session}).State().Finished() || c.Session.Queue.Open != 0 {
 		t.Error("the session is still active after a protocol error")
 	}
+}
+
+// A proxy sends the requests of many clients over one native connection. If their replies finish
+// together, they must enter the output gradually, and not at all while the driver has a backlog.
+func TestBackpressure_NativeRepliesThatFinishTogetherWaitForTheSocket(t *testing.T) {
+	const size, writes = 200 << 10, 20
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	h.Preload("k", size)
+	n := h.ConnectNative()
+	for range writes {
+		n.TryRequest(harness.Command(0, 2, "GETEX", "k", "EX", "100"))
+	}
+	suite.Eventually(t, "the writes are proposed", func() bool { return p.Proposed() == writes })
+	driver := &session.Connection{Session: n.Session}
+	driver.Unsent(netloop.Unsent{Bytes: netloop.PauseOutput})
+	p.Commit(writes)
+	for range writes {
+		n.Session.Complete(<-n.Delivered)
+	}
+	if got := len(n.Session.Out.Buf); got != 0 {
+		t.Errorf("%d bytes were added to the output behind a backlog, want none", got)
+	}
+	driver.Unsent(netloop.Unsent{})
+	replies := 0
+	suite.Eventually(t, "all replies", func() bool {
+		n.Poll()
+		if got, most := len(n.Session.Out.Buf), netloop.PauseOutput+2*size; got > most {
+			t.Fatalf("the output holds %d bytes, want at most %d", got, most)
+		}
+		replies += len(n.Frames())
+		return replies == writes
+	})
 }
 
 func TestNativeCommand_FailsIfReplyExceedsFrameLimit(t *testing.T) {

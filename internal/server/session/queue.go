@@ -272,6 +272,9 @@ func (s *Session) MarkDone(w *PendingReply) {
 		s.Queue.Push(w)
 	case s.isLargeFrame(w):
 		s.Queue.Push(w)
+		if w != s.Queue.Head {
+			s.Park(w)
+		}
 	// Other native replies need not wait for earlier ones.
 	case s.unordered:
 		s.emit(w, len(s.Out.Buf))
@@ -284,10 +287,11 @@ func (s *Session) MarkDone(w *PendingReply) {
 }
 
 // isLargeFrame reports whether w is a finished native reply that is large enough to have to wait
-// for space in the output. Many such replies can finish at the same time, and appending each one to
-// the output would copy all the earlier ones.
+// for space in the output. Many such replies can finish at the same time. Appending them all would
+// copy the output again and again, and could take a connection that many clients share beyond
+// output-limit.
 func (s *Session) isLargeFrame(w *PendingReply) bool {
-	return s.unordered && len(w.Buf.Buf) > PauseOutput
+	return s.unordered && len(w.Buf.Buf) > budget.Prompt
 }
 
 // chargeQueuedReply charges for a large reply that is stuck behind a slow earlier request, and
@@ -327,15 +331,20 @@ func (s *Session) reportParked() {
 // in-order reads (request.Reply.InOrder), which run only when they reach the front and write
 // directly to the output. If the output is too full for a read's reply, Drain stops, and continues
 // after the driver has sent some output.
-func (s *Session) Drain() {
+func (s *Session) Drain() { s.drain(s.unordered && s.Memory.unsent.Used() >= PauseOutput) }
+
+// drain implements Drain. If hasBacklog is set, the driver still holds so much output that large
+// replies must wait until it calls Resume.
+func (s *Session) drain(hasBacklog bool) {
 	q := &s.Queue
 	q.stalled = false
 	for q.Head != nil && q.Head.Done {
 		w := q.Head
 		start := len(s.Out.Buf)
 		needsSpace := w.Reply.InOrder || s.isLargeFrame(w)
-		if needsSpace && !s.Closed() && s.PauseIfOutputFull() {
+		if needsSpace && !s.Closed() && (hasBacklog || s.outputFull()) {
 			q.stalled = true
+			s.paused = true
 			break
 		}
 		if w.Reply.InOrder && !s.Closed() {
@@ -453,7 +462,7 @@ func (s *Session) Resume() {
 	if s.Queue.stalled {
 		s.Refresh()
 		s.Queue.takeTurn()
-		s.Drain()
+		s.drain(false)
 		s.flushBackends()
 		s.endWork()
 		if s.Queue.stalled || !s.CanResume() {
