@@ -107,6 +107,10 @@ func TestFollowerRead_KeysExpireByTheLeadersClock(t *testing.T) {
 		c.Want("v", "GET k")
 		c.Want(100, "TTL k")
 		c.Want("v", "HGET h f")
+		// The follower must have served these reads itself, or the test would prove nothing.
+		if n := readsAtFollowers(follower); n != 3 {
+			t.Errorf("the follower served %d reads, want 3", n)
+		}
 
 		// Now the reverse: a key that has expired must be gone, although the follower's clock is
 		// behind.
@@ -115,9 +119,9 @@ func TestFollowerRead_KeysExpireByTheLeadersClock(t *testing.T) {
 		setClock(i, -time.Hour)
 		time.Sleep(20 * time.Millisecond)
 		c.Want(nil, "GET k")
-		// The follower must have served all four reads itself, or the test would prove nothing.
-		if n := readsAtFollowers(follower); n != 4 {
-			t.Errorf("the follower served %d reads, want 4", n)
+		// The follower must have looked at the key itself. It then asks the leader to confirm the expiry.
+		if readsAtFollowers(follower) == 3 {
+			t.Error("the follower forwarded the read without trying it")
 		}
 	})
 }
