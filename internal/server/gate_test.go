@@ -46,8 +46,10 @@ func TestDurability_ClientsAreServedWhileAnFsyncHangs(t *testing.T) {
 		suite.Eventually(t, "replies are waiting for the log",
 			func() bool { return h.Server.Stats.Snapshot().OutputBytes >= netloop.PauseOutput })
 		reader.Want("value", "GET other")
-		if held := h.Server.Stats.Snapshot().OutputBytes; held > 2*netloop.PauseOutput+2*size {
-			t.Errorf("OutputBytes = %d during the stall, want at most %d", held, 2*netloop.PauseOutput+2*size)
+		// The session pauses twice at most, but a buffer that is being filled counts with its whole capacity.
+		const most = 4 * (netloop.PauseOutput + size)
+		if held := h.Server.Stats.Snapshot().OutputBytes; held > most {
+			t.Errorf("OutputBytes = %d during the stall, want at most %d", held, most)
 		}
 		release()
 		// Once the sync completes, all the withheld replies must arrive in order.
