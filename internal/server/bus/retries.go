@@ -28,7 +28,7 @@ func (b *Bus) mayHaveSubscribers() bool {
 // wait at all.
 func (b *Bus) retryCondition() (ready func() bool) {
 	newest := b.queues.newest()
-	if b.mayHaveSubscribers() {
+	if !b.o.Standalone && b.mayHaveSubscribers() {
 		others := &queueSurvey{since: b.now, applied: map[*peer]logPositions{}, clearedAt: map[*peer]time.Duration{}}
 		b.syncWantedAt = b.now // request the reports immediately
 		return func() bool { return others.isDone(b) && allDispatched(newest) }
