@@ -28,8 +28,8 @@ var testedElsewhere = map[string]struct{ dir, test string }{
 // untested lists the rows whose limits cannot be lowered, and need more memory than a test may use.
 var untested = []string{"Index memory of a document", "Large collections in a partition"}
 
-// documentedRows returns the rows of the table in docs/limits.md by their first cell, without the
-// headings.
+// documentedRows returns the rows of the first table in docs/limits.md by their first cell, without
+// the headings.
 func documentedRows(t *testing.T) map[string]string {
 	page, err := os.ReadFile("../../docs/limits.md")
 	if err != nil {
@@ -38,6 +38,9 @@ func documentedRows(t *testing.T) map[string]string {
 	rows := map[string]string{}
 	for line := range strings.Lines(string(page)) {
 		row, isRow := strings.CutPrefix(line, "| ")
+		if !isRow && len(rows) > 0 {
+			break
+		}
 		name, rest, _ := strings.Cut(row, " | ")
 		if isRow && name != "Item" && name != "---" && !strings.HasPrefix(name, "**") {
 			rows[name] = rest
