@@ -131,7 +131,7 @@ func (l *ledger) closestFit(partition int, nodes []ring.NodeID, members []ring.M
 		}
 	}
 	lacks := func(id ring.NodeID) int64 {
-		m := l.missingWith(id, l.sizes[partition])
+		m := l.missingWith(id, l.sizeOn(partition, id))
 		return m.MemoryBytes + m.DiskBytes
 	}
 	return slices.MinFunc(candidates, func(a, b ring.Member) int {
@@ -181,7 +181,7 @@ func LossShortage(s *State, v *View) (lost ring.NodeID, shortage Shortage) {
 	held := map[ring.NodeID]int64{}
 	for i, nodes := range current {
 		for _, id := range nodes {
-			held[id] += l.sizes[i].Bytes
+			held[id] += l.sizeOn(i, id).Bytes
 		}
 	}
 	slices.SortStableFunc(members, func(a, b ring.Member) int { return cmp.Compare(held[b.ID], held[a.ID]) })

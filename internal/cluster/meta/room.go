@@ -18,6 +18,8 @@ type NodeRoom struct {
 	DiskCopies int64 `json:"disk_copies,omitempty"`
 	// Evicts is true if the node evicts keys to make room for a replica.
 	Evicts bool `json:"evicts,omitempty"`
+	// Compresses is true if the node compresses its values in memory.
+	Compresses bool `json:"compresses,omitempty"`
 	// Replicas holds the size of each replica on the node, keyed by partition.
 	Replicas map[int]ReplicaSize `json:"replicas,omitempty"`
 }
@@ -89,13 +91,19 @@ func (s ReplicaSize) plus(other ReplicaSize) ReplicaSize {
 	return ReplicaSize{s.Bytes + other.Bytes, s.KeptBytes + other.KeptBytes}
 }
 
+func (s ReplicaSize) atLeast(other ReplicaSize) ReplicaSize {
+	return ReplicaSize{max(s.Bytes, other.Bytes), max(s.KeptBytes, other.KeptBytes)}
+}
+
 // A ledger adds up the sizes of the replicas that are assigned to each node. It implements ring.Room.
 //
 // The assignments come from the replicated state, and only the sizes and limits are measured. A move
 // therefore counts in full from the moment it is planned, even if an earlier leader planned it.
 type ledger struct {
 	sizes map[int]ReplicaSize // by partition; absent if no voter has reported
-	nodes map[ring.NodeID]*nodeLoad
+	// compressed is like sizes, but considers only the voters that compress.
+	compressed map[int]ReplicaSize
+	nodes      map[ring.NodeID]*nodeLoad
 	// usual is the level that every partition already has to live with on one of its nodes. Filling
 	// another node that far makes nothing worse, so it is allowed even above repairLevel. Otherwise, a
 	// cluster that is 95% full could not replace a node with an identical one.
@@ -114,7 +122,7 @@ type nodeLoad struct {
 
 // newLedger returns a ledger in which partition i is assigned to the nodes in assigned[i].
 func (p *planner) newLedger(assigned [][]ring.NodeID) *ledger {
-	l := &ledger{sizes: map[int]ReplicaSize{}, exposed: p.exposed}
+	l := &ledger{sizes: map[int]ReplicaSize{}, compressed: map[int]ReplicaSize{}, exposed: p.exposed}
 	if p.v.Rooms == nil {
 		return l
 	}
@@ -139,9 +147,20 @@ func (p *planner) newLedger(assigned [][]ring.NodeID) *ledger {
 // measure raises a partition's size to the size of its replica in room.
 func (l *ledger) measure(partition int, room *NodeRoom) {
 	if size, ok := room.Replicas[partition]; ok {
-		known := l.sizes[partition]
-		l.sizes[partition] = ReplicaSize{max(known.Bytes, size.Bytes), max(known.KeptBytes, size.KeptBytes)}
+		l.sizes[partition] = l.sizes[partition].atLeast(size)
+		if room.Compresses {
+			l.compressed[partition] = l.compressed[partition].atLeast(size)
+		}
 	}
+}
+
+// sizeOn returns the size that a replica of the partition would have on a node. The replica of a voter
+// that does not compress may be many times larger.
+func (l *ledger) sizeOn(partition int, id ring.NodeID) ReplicaSize {
+	if size, ok := l.compressed[partition]; ok && l.nodes[id] != nil && l.nodes[id].Compresses {
+		return size
+	}
+	return l.sizes[partition]
 }
 
 // assign replaces all assignments.
@@ -192,7 +211,7 @@ func (l *ledger) Fits(partition int, id ring.NodeID, optional bool) bool {
 	if optional {
 		level = balanceLevel
 	}
-	size := l.sizes[partition]
+	size := l.sizeOn(partition, id)
 	for of := range numResources {
 		if n.need(of, size) > 0 && l.missing(n, of, n.total.plus(size), level) > 0 {
 			l.refused = true
@@ -211,7 +230,7 @@ func (l *ledger) overflows(partition int, id ring.NodeID) bool {
 	}
 	for of := range numResources {
 		level := max(cancelLevel, l.usual[of]+cancelMargin)
-		if n.need(of, l.sizes[partition]) > 0 && l.missing(n, of, n.total, level) > 0 {
+		if n.need(of, l.sizeOn(partition, id)) > 0 && l.missing(n, of, n.total, level) > 0 {
 			return true
 		}
 	}
@@ -222,7 +241,7 @@ func (l *ledger) overflows(partition int, id ring.NodeID) bool {
 func (l *ledger) Add(partition int, id ring.NodeID) {
 	if n := l.nodes[id]; n != nil && !n.holds[partition] {
 		n.holds[partition] = true
-		n.total = n.total.plus(l.sizes[partition])
+		n.total = n.total.plus(l.sizeOn(partition, id))
 	}
 }
 
@@ -230,7 +249,7 @@ func (l *ledger) Add(partition int, id ring.NodeID) {
 func (l *ledger) Remove(partition int, id ring.NodeID) {
 	if n := l.nodes[id]; n != nil && n.holds[partition] {
 		delete(n.holds, partition)
-		size := l.sizes[partition]
+		size := l.sizeOn(partition, id)
 		n.total = n.total.plus(ReplicaSize{-size.Bytes, -size.KeptBytes})
 	}
 }

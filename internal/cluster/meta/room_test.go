@@ -148,6 +148,25 @@ func TestRoom_AnIdenticalNodeReplacesOneThatWasNearlyFull(t *testing.T) {
 	c.wantEmpty(nodeID(2))
 }
 
+func TestRoom_ANodeThatCompressesIsNotJudgedByOneThatDoesNot(t *testing.T) {
+	c := withSizes(growInOneZone(t, 3, 4, 3), 100, 1000)
+	plain := nodeID(0)
+	c.limits[plain] = 0
+	c.rooms = func() Rooms {
+		rooms := c.measure()
+		for id, r := range rooms {
+			r.Compresses = id != plain
+		}
+		for partition := range rooms[plain].Replicas {
+			rooms[plain].Replicas[partition] = ReplicaSize{1000, 1000}
+		}
+		return rooms
+	}
+	c.kill(nodeID(2))
+	c.limits[c.joinNext()] = 1000
+	c.wantEmpty(nodeID(2))
+}
+
 func TestRoom_ASmallNodeReceivesLessThanItsShare(t *testing.T) {
 	c := withSizes(growInOneZone(t, 3, 8, 3), 100, 2000)
 	small := c.joinNext()

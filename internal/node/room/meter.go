@@ -68,6 +68,7 @@ func (m *Meter) Report() *meta.NodeRoom {
 		DiskBytes:   m.DiskBytes(),
 		DiskCopies:  int64(m.SnapshotKeep) + 1, // the log and the next snapshot need space too
 		Evicts:      limiter.Evictor.Enabled(),
+		Compresses:  usage.Compresses(),
 		Replicas:    map[int]meta.ReplicaSize{},
 	}
 	// A tiny limit is a way to reject writes, and does not restrict replication.
