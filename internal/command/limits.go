@@ -24,6 +24,10 @@ type Limits struct {
 	Scratch int64 // temporary memory of a single command, in bytes
 	Growth  int64 // data added beyond the size of the request itself, in bytes
 	Work    int64 // in steps; a negative value rejects every command (see WorkLeft)
+
+	// local is set if the limits are not in the log, so that usage may depend on how this node stores a
+	// value. See Applier.ApplyWithin.
+	local bool
 }
 
 // WorkLeft returns the Limits.Work for the next command of a request that has already used the given
@@ -172,12 +176,27 @@ func (c *Call) Page() (bytes, steps int64) {
 	return (orUnlimited(l.Reply) - c.used.Reply) / 2, (orUnlimited(l.Work) - c.used.Work) / 2
 }
 
-// MayCopy calls MayGrow for the bytes needed to copy a table entry.
-func (c *Call) MayCopy(e *store.Entry) bool {
+// MayCopy is like MayGrow, for a copy of the key from that replaces the key to. The key from must exist.
+//
+// A large collection is copied in constant time, but its size in memory differs between replicas. Under
+// the limits of a log entry, it therefore has to be measured element by element.
+func (c *Call) MayCopy(from, to []byte) bool {
 	if c.Limits.Growth == 0 {
 		return true
 	}
-	return EachSize(e, c.MayGrow)
+	e := c.Peek(from)
+	if !c.Limits.local {
+		return EachSize(e, c.MayGrow)
+	}
+	bytes := e.Bytes()
+	if !e.Large() && !c.MayWork(StepsOf(int(bytes))) {
+		return false
+	}
+	if replaced := c.Peek(to); replaced != nil {
+		bytes = max(bytes-replaced.Bytes(), 0)
+	}
+	c.used.Growth += bytes
+	return c.within(c.used.Growth, c.Limits.Growth, ErrGrowthLimit)
 }
 
 // EachSize calls f with the size of a blob, or with the size of each element of a collection. It

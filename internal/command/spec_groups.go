@@ -18,6 +18,9 @@ type Costs struct {
 	// add.
 	Growth func(s *Sizes, args [][]byte) (least, most int64)
 
+	// CopiesValue marks a command that calls Call.MayCopy, which is far cheaper outside a log entry.
+	CopiesValue bool
+
 	// Overdraft prevents a write that is exempt from the memory limit from exhausting the process's
 	// memory. It is for commands that can add data even though, as in Redis, they do not have
 	// FlagDenyOOM. It assigns a request to one of three classes, which determines when the request

@@ -101,6 +101,35 @@ func TestBacklog_BulkScriptOutlastsTheProxyTimeout(t *testing.T) {
 	})
 }
 
+// The script uses no stored data. Each of its reads takes a second, and reports the given number of steps.
+func TestBacklog_LongCommandsEarnAnUnrestrictedScriptBoundedTime(t *testing.T) {
+	t.Parallel()
+	const source = "for _, key in ipairs(KEYS) do redis.call('LLEN', key) for i = 1, 1e5 do end end return 1"
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3, withSlowKeys(t))
+		c := resptest.Dial(t, inprocess.StartRouter(t, cluster.Addrs()).Addr())
+		run := func(seconds, steps int) string {
+			args := []any{"EVAL", source, seconds}
+			for i := range seconds {
+				key := newSlowKey("{a}")
+				key.work = steps
+				time.AfterFunc(time.Duration(i+1)*time.Second, func() { close(key.release) })
+				args = append(args, key.name)
+			}
+			c.Send(args...)
+			return awaitReply(c)
+		}
+		tooLate := resptest.Contains("ran out of time")
+		resptest.Check(t, run(12, 1_000_000), 1)
+		resptest.Check(t, run(17, 1_000_000), tooLate)
+		resptest.Check(t, run(7, 10), tooLate)
+		resptest.Dial(t, cluster.Addrs()[0]).Want("+OK", "ACL SETUSER limited on >secret +@all ~{a}*")
+		time.Sleep(5 * time.Second) // simulated time, in which the router learns of the user
+		c.Want("+OK", "AUTH limited secret")
+		resptest.Check(t, run(7, 1_000_000), tooLate)
+	})
+}
+
 func TestBacklog_CommandsWaitForAScriptThatHasReservedTheirKey(t *testing.T) {
 	t.Parallel()
 	// The script reads the slow key whose name is stored in KEYS[1]. Changing that name during the

@@ -30,7 +30,7 @@ const cacheKeys = 200
 // run fills the cache and runs the script with the given command. The script first reads the keys
 // "data*", which earn it extra time, and after listing the keys it pauses for each of pauses. It
 // returns the reply, and how long a concurrent write waited.
-func (f cacheFlush) run(eval string, writes bool, pauses ...time.Duration) (reply string, waited time.Duration) {
+func (f cacheFlush) run(eval string, pauses ...time.Duration) (reply string, waited time.Duration) {
 	mset := "MSET"
 	for i := range cacheKeys {
 		mset += fmt.Sprint(" cache:", i, " old")
@@ -57,10 +57,8 @@ func (f cacheFlush) run(eval string, writes bool, pauses ...time.Duration) (repl
 	began := time.Now()
 	written := make(chan time.Duration, 1)
 	go func() {
-		if writes {
-			if got := f.other.Words("SET unrelated 1"); got != "OK" {
-				f.t.Errorf("the concurrent SET returned %q, want OK", got)
-			}
+		if got := f.other.Words("SET unrelated 1"); got != "OK" {
+			f.t.Errorf("the concurrent SET returned %q, want OK", got)
 		}
 		written <- time.Since(began)
 	}()
@@ -89,7 +87,7 @@ func TestListing_BlocksWritesWhileItMakesProgress(t *testing.T) {
 			f := cacheFlush{t: t, script: dialRESP3(t, addr), other: dialRESP3(t, addr), tag: tag}
 			wantAborted := func(situation string, maxWait time.Duration, eval string, pauses ...time.Duration) {
 				t.Helper()
-				reply, waited := f.run(eval, true, pauses...)
+				reply, waited := f.run(eval, pauses...)
 				if !strings.Contains(reply, "nothing was written") || waited > maxWait {
 					t.Errorf("%s: the script returned %q and a write waited for %v, want an error and at most %v",
 						situation, reply, waited, maxWait)
@@ -105,7 +103,7 @@ func TestListing_BlocksWritesWhileItMakesProgress(t *testing.T) {
 			}
 			expiring := f
 			expiring.expires = true
-			reply, waited := expiring.run("EVAL", true, step, step, step)
+			reply, waited := expiring.run("EVAL", step, step, step)
 			if reply != fmt.Sprint(cacheKeys-1) || waited < 3*step { // it ran again without the expired key
 				t.Errorf("the script returned %q and a write waited for %v, want %d and at least %v",
 					reply, waited, cacheKeys-1, 3*step)
@@ -113,14 +111,14 @@ func TestListing_BlocksWritesWhileItMakesProgress(t *testing.T) {
 			f.other.WantWords("", "KEYS cache:*")
 
 			wantAborted("without progress", reserve.Longest+slack, "EVAL", 3*step)
-			wantAborted("read-only", 3*reserve.Brief, "EVAL_RO", step)
-			if reply, _ := expiring.run("EVAL_RO", false, step); reply != fmt.Sprint(cacheKeys) {
+			if reply, _ := expiring.run("EVAL_RO", step); reply != fmt.Sprint(cacheKeys) {
 				t.Errorf("while a key expired, the read-only script returned %q, want %d", reply, cacheKeys)
 			}
 			dialRESP3(t, node).WantWords("OK", "ACL SETUSER cache on >secret +@all ~cache:* %R~*")
 			time.Sleep(5 * time.Second) // simulated time, in which the router learns of the user
 			f.script.WantWords("OK", "AUTH cache secret")
 			wantAborted("restricted user", 3*reserve.Brief, "EVAL", step)
+			wantAborted("restricted reader", 3*reserve.Brief, "EVAL_RO", step)
 		})
 	}
 }

@@ -95,7 +95,8 @@ func newSlowCommands() (table *command.Table, reads []*command.Spec) {
 
 // newSlowKey registers a slowKey with a unique name that starts with tag.
 func newSlowKey(tag string) *slowKey {
-	k := &slowKey{name: fmt.Sprint(tag, "slow", slowKeyCount.Add(1)), work: 1_000_000}
+	const work = 250_000 // makes a job slow immediately, but earns it little extra time
+	k := &slowKey{name: fmt.Sprint(tag, "slow", slowKeyCount.Add(1)), work: work}
 	k.reached = make(chan struct{})
 	k.release = make(chan struct{})
 	slowKeys.Store(k.name, k)
@@ -253,7 +254,9 @@ func TestSlowRequest_DelaysNoWriteToOtherKeys(t *testing.T) {
 				}
 			}
 			testLongReadSnapshot(t, slow, other, a)
-			testSlowListing(t, slow, other, a, b)
+			if kind != "router" { // which cannot create a user; see TestListing_BlocksWritesWhileItMakesProgress
+				testSlowListing(t, slow, other, a, b)
+			}
 		})
 	}
 }
@@ -375,9 +378,11 @@ func testLongReadSnapshot(t *testing.T, slow, other *resptest.Client, a string) 
 	other.WantWords("1", expand("DEL $anew"))
 }
 
-// testSlowListing checks that a slow script that depends on all keys is aborted soon after any kind
-// of write starts waiting for it.
+// testSlowListing checks that a restricted user's slow script that depends on all keys is aborted soon
+// after any kind of write starts waiting for it.
 func testSlowListing(t *testing.T, slow, other *resptest.Client, a, b string) {
+	other.WantWords("OK", "ACL SETUSER reader on >secret +@all %R~*")
+	slow.WantWords("OK", "AUTH reader secret")
 	for _, write := range []string{"SET " + a + "x 1", "MSET " + a + "x 1 " + b + "x 1"} {
 		key := newSlowKey(a)
 		script := `EVAL_RO "redis.call('DBSIZE') return redis.call('GET', KEYS[1])" 1 ` + key.name

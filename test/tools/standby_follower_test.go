@@ -126,6 +126,9 @@ func TestFollower_ReplaysFlushesAndSwaps(t *testing.T) {
 				"SET f 6,FLUSHDB,SET g 7",
 				"MULTI,RPUSH l 1,COPY l l DB 7,SET i 1,FLUSHDB,RPUSH l 2,RPUSH {l}2 3,RPOPLPUSH l {l}2,SET f 1 EX 900,EXEC",
 				"MOVE l 257,SELECT 257,COPY l m DB 16,SWAPDB 16 2,MULTI,FLUSHDB,SET j 1,SELECT 7,FLUSHDB,EXEC",
+				// After the first megabyte, the standby defers the values that span its partitions.
+				"SETRANGE {v}0 600000 x,MULTI,COPY {v}0 v1,COPY v1 v2,COPY v2 v3,COPY v3 v4,COPY v4 v5,APPEND v5 y," +
+					"COPY v5 v6,PEXPIRE v6 900000,RENAME v4 v7,DEL v3,EXEC,SWAPDB 7 2",
 				"FLUSHALL,SET h 8",
 			} {
 				for line := range strings.SplitSeq(lines, ",") {

@@ -61,8 +61,8 @@ func (p *promiseRun) screen(ctx context.Context, requests []largeRequest) (near 
 }
 
 // shareOfTimeLimit estimates which share of its time limit the trial would use at screenFactor times its
-// size. The limit is extended by about a second per MiB that a request handles. The estimate counts only
-// the request and its reply, which errs on the safe side.
+// size. The limit is extended by about a second per MiB that a request handles, and for long commands.
+// The estimate counts only the bytes of the request and its reply, which errs on the safe side.
 func (t *trial) shareOfTimeLimit(used cost) float64 {
 	defaults := config.Default()
 	extra := time.Duration(len(t.encoded)+t.replyBytes) * screenFactor * time.Microsecond

@@ -32,6 +32,10 @@ const (
 	// one second per MiB. It becomes a bulk job once its allowance reaches minBulkTime.
 	timePerByte = time.Microsecond
 	minBulkTime = time.Second
+	// A command that takes at least minLongSteps earns timePerStep for each of them, which is several
+	// times their usual cost. See workTime.
+	minLongSteps = 64
+	timePerStep  = 2 * time.Microsecond
 	// maxBulkJobs is the maximum number of concurrent bulk jobs. It is less than
 	// script.Concurrency, so that slow scripts on other keys do not have to wait for bulk jobs.
 	maxBulkJobs = 3
@@ -51,9 +55,9 @@ const (
 // extraTime returns how much longer than usual the first job may run and keep its keys reserved. As
 // a side effect, it marks the batch as a bulk job once the job qualifies.
 //
-// The allowance grows only when the job processes more stored data, so an endless loop is still
-// aborted. A job receives no extra time if its user has read-only access, or if it lists keys and may
-// not renew its reservation.
+// Apart from workTime, which has a fixed maximum, the allowance grows only when the job processes more
+// stored data, so an endless loop is still aborted. A job receives no extra time if its user has
+// read-only access, or if it lists keys and may not renew its reservation.
 func (b *jobBatch) extraTime() time.Duration {
 	j := b.taken[0]
 	lists := b.listed || j.listsKeys
@@ -67,7 +71,8 @@ func (b *jobBatch) extraTime() time.Duration {
 		input := b.copied + int64(j.request.Size())
 		received := min(int64(b.ws.scriptUsage.received), input)
 		work := min(int64(b.ws.memory.held())+received, luaExpansion*input)
-		j.timeAllowance = max(j.timeAllowance, time.Duration(work)*timePerByte+b.progress.scanTime())
+		earned := time.Duration(work)*timePerByte + b.progress.scanTime() + b.workTime()
+		j.timeAllowance = max(j.timeAllowance, earned)
 	}
 	// A job that lists keys is exempt from maxBulkJobs, because the others may be waiting for it.
 	running := b.runner.bulkJobs.Load()
@@ -80,6 +85,20 @@ func (b *jobBatch) extraTime() time.Duration {
 	extra := min(j.timeAllowance, b.runner.Live.Current().BulkTimeout)
 	b.cluster.Extend(extra)
 	return extra
+}
+
+// workTime returns the extra time that the running job has earned by going over the same data repeatedly,
+// as with thousands of ZUNIONSTORE calls. What takes Redis a second can take more than scriptTimeout on
+// a busy node. A loop of such commands may also be endless, however, so it earns at most twice
+// scriptTimeout, and only for a user who could disrupt all clients anyway. A loop that polls a key earns
+// nothing, because its commands are short.
+func (b *jobBatch) workTime() time.Duration {
+	if b.ws.longWork == 0 || !b.ws.caller.Permissions().MayWriteEveryKey() {
+		return 0
+	}
+	// Time that has not been needed yet must not make the job one of the few bulk jobs.
+	needed := time.Since(b.jobStart)
+	return min(time.Duration(b.ws.longWork)*timePerStep, needed, 2*time.Duration(b.runner.Running.timeout.Load()))
 }
 
 // restartEarly reports whether to abort the first attempt of a cross-partition bulk job now,

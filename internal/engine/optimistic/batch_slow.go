@@ -117,10 +117,14 @@ func (b *jobBatch) checkStopSince(began time.Time) error {
 	return b.runner.Running.checkStop(b, began)
 }
 
-// endCommand implements supervisor. It raises the script's memory limit to allow for the reply,
-// which may contain an element of a large collection whose size was not apparent when the key was
-// copied.
+// endCommand implements supervisor. It counts the command's work, and raises the script's memory limit
+// to allow for the reply, which may contain an element of a large collection whose size was not apparent
+// when the key was copied.
 func (b *jobBatch) endCommand(reply []byte) {
+	if b.ws.work >= minLongSteps {
+		b.ws.longWork += b.ws.work
+	}
+	b.ws.work = 0
 	if len(b.used) > 0 || b.listed {
 		b.ws.allowForValue(len(reply))
 		b.ws.scriptUsage.received += len(reply)

@@ -78,7 +78,7 @@
 //	workspace*.go      executing a job's commands, and accounting for their memory
 //	source.go          the source, copySource and supervisor interfaces
 //	copies.go          the private copies of the keys
-//	whole_values.go    logging the results of commands that span partitions
+//	whole_values.go    logging or deferring the results of commands that span partitions
 //	*_standalone.go    the source and committer for a standalone node
 //	*_partition.go     the source and committer for one partition of a cluster
 //	*_local.go         code shared by those two

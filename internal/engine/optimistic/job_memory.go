@@ -79,6 +79,9 @@ func (b *jobBatch) runOnLease(j *job) error {
 	m := &j.memory
 	j.w.Begin(m.lease)
 	err := j.run(b)
+	if err == nil && b.ws.abortErr == nil {
+		err = b.logDeferred()
+	}
 	if err == nil {
 		err = b.ws.countReply(j)
 	}

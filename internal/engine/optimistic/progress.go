@@ -8,7 +8,7 @@ import (
 
 // This file decides how long a job (a script or transaction) that lists keys may keep other writes
 // waiting. Such a job reserves whole partitions, and normally loses them within reserve.Brief once
-// a write arrives. That is too short to clear a large cache by prefix, so a job that may write every
+// a write arrives. That is too short to list a large cache, so a job whose user may write every
 // key renews its reservation, and writers wait as they do in Redis.
 //
 // The reservation ends when either of two limits is reached:
@@ -49,15 +49,12 @@ func (p *listingProgress) scanTime() time.Duration {
 }
 
 // mayRenewListing reports whether the running job is entitled to a renewable reservation.
-func (b *jobBatch) mayRenewListing() bool {
-	ws := b.ws
-	mayWrite := !ws.readOnly && ws.job.request.MayWrite()
-	return mayWrite && ws.caller.Permissions().MayWriteEveryKey()
-}
+func (b *jobBatch) mayRenewListing() bool { return b.ws.caller.Permissions().MayWriteEveryKey() }
 
 // recordScan records that the running job has scanned n keys.
 func (b *jobBatch) recordScan(n int) {
 	b.progress.scanned += int64(n)
+	b.ws.work += int64(n)
 	b.recordProgress()
 }
 

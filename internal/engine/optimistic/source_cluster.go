@@ -199,6 +199,9 @@ func (s *clusterSource) apply(op writeOp) (applied bool, err error) {
 	if !s.HasPlaceholders() {
 		return s.applyHere(op)
 	}
+	if err := s.logDeferredInputs(&op); err != nil {
+		return false, err
+	}
 	keys := [][]byte{op.key}
 	if op.cmd.Spec.Merge == command.MergeNone {
 		keys = keysOf(op.cmd)
@@ -242,6 +245,9 @@ func (s *clusterSource) applyHere(op writeOp) (applied bool, err error) {
 // newValueEntry implements copySource. It rejects a value that is too large to move to another
 // partition.
 func (s *clusterSource) newValueEntry(key []byte, e *store.Entry) ([]byte, error) {
+	if !s.MayContinue(command.StepsOf(int(e.Bytes()))) {
+		return nil, s.ws.abortErr
+	}
 	entry, err := s.Move(e, func() []byte { return storeEntry(key, e) })
 	if err != nil {
 		return nil, s.endAttempt(err)

@@ -1,66 +1,97 @@
 package optimistic
 
 import (
+	"cmp"
+
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // This file logs the entire value of a key. That is necessary after a command such as COPY or
 // SINTERSTORE whose keys are in different partitions, because no partition can repeat the command.
+//
+// A script that keeps overwriting a temporary key would encode and log every intermediate result. Once a
+// job has logged deferAfterBytes of values, it therefore only marks such a key as deferred. Nothing is
+// logged for a deferred key until the job ends, when a single op stores its final value:
+//
+//	command                   ops for tmp's partition
+//	ZUNIONSTORE tmp 2 a b     none: tmp is deferred
+//	EXPIRE tmp 60             none
+//	ZUNIONSTORE tmp 2 a c     none
+//	(end of the job)          store tmp
+//
+// The value is logged earlier if a logged command reads it in order to change another key.
+
+// deferAfterBytes is high enough that watches and the change log see every write of an ordinary job.
+const deferAfterBytes = 1 << 20
 
 // valueEntry implements source. It returns a log entry that stores key's current value or deletes
-// the key. It returns nil if the latest write did not modify the key.
+// the key. It returns nil if the latest write did not modify the key, or if the key is deferred.
 func (c *copySet) valueEntry(key []byte) ([]byte, error) {
 	e := &c.ws.entry
 	switch {
 	case !c.lookUp(key, e):
-		c.dropSuperseded(key)
 		return deleteEntry(key), nil
-	case e.Version != c.version():
+	case e.Version != c.version(), c.isDeferred(key):
+		return nil, nil
+	// Keyspace events come from the ops, so every op is needed while they are enabled.
+	case c.ws.loggedValueBytes >= deferAfterBytes && !c.runner.Host.PublishesEvents():
+		c.usedKey(key).deferred = true
+		c.deferredKeys++
 		return nil, nil
 	}
-	entry, err := c.source.newValueEntry(key, e)
-	if err != nil || entry == nil {
-		return nil, err
-	}
-	c.dropSuperseded(key)
-	c.lastValue = loggedValue{job: c.ws.job, key: string(key), bytes: len(entry) - command.HeaderBytes}
-	if writes := c.logs.Of(c.runner.Partition(key)); writes != nil {
-		c.lastValue.start = len(writes.Ops)
-	}
-	return entry, nil
+	c.ws.loggedValueBytes += e.Bytes()
+	return c.source.newValueEntry(key, e)
 }
 
-// A loggedValue locates the op that stores a key's entire value among the ops of the key's partition.
-type loggedValue struct {
-	job          *job
-	key          string
-	start, bytes int
+func (c *copySet) isDeferred(key []byte) bool { return c.deferredKeys > 0 && c.usedKey(key).deferred }
+
+// logDeferredInputs must be called before op is applied. If op will be logged as a command with several
+// keys, it logs the values of those that are deferred.
+func (c *copySet) logDeferredInputs(op *writeOp) error {
+	if c.deferredKeys == 0 || op.spans || op.cmd.Spec.Merge != command.MergeNone {
+		return nil
+	}
+	keys := op.cmd.KeyList()
+	if keys.Len() == 1 {
+		return nil
+	}
+	for key := range keys.All {
+		if err := c.logIfDeferred(c.usedKey(key)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// dropSuperseded is called before key is replaced or deleted. If the partition's latest op stored the same
-// key, nothing depends on that op, and dropSuperseded removes it. Otherwise a script that keeps
-// overwriting a temporary key, as with ZUNIONSTORE in a loop, would log every intermediate result.
-//
-// The op's keyspace events would be lost, so it stays if they are enabled. The change feed does not
-// see the value either, so this begins only once the job's entry has become large.
-func (c *copySet) dropSuperseded(key []byte) {
-	last := c.lastValue
-	if last.job != c.ws.job || last.key != string(key) || last.start < batchBytes {
-		return
+// logDeferred logs the values of all deferred keys.
+func (c *copySet) logDeferred() error {
+	for i := 0; c.deferredKeys > 0; i++ {
+		if err := cmp.Or(c.logIfDeferred(&c.used[i]), c.ws.checkpointKey(i)); err != nil {
+			return err
+		}
 	}
-	// A replay inserts ops that set the time, and a sideload's file must be claimed by its op.
-	if c.isReplay || len(c.sideloads) > 0 || c.runner.Host.PublishesEvents() {
-		return
+	return nil
+}
+
+// logIfDeferred logs the current value of a deferred key, whose later writes are then logged as usual.
+func (c *copySet) logIfDeferred(k *usedKey) (err error) {
+	if !k.deferred {
+		return nil
 	}
-	writes := c.logs.Of(c.runner.Partition(key))
-	if len(writes.Ops) != last.start+last.bytes {
-		return
+	k.deferred = false
+	c.deferredKeys--
+	ws := c.ws
+	ws.movesValue = c.runner.Clustered
+	key := []byte(k.key)
+	entry := deleteEntry(key)
+	if c.lookUp(key, &ws.entry) {
+		entry, err = c.source.newValueEntry(key, &ws.entry)
 	}
-	writes.Ops = writes.Ops[:last.start]
-	writes.Count--
-	c.ws.memory.kept -= 2 * last.bytes // see opBytes
-	c.lastValue = loggedValue{}
+	if err != nil {
+		return err
+	}
+	return ws.log(key, entry)
 }
 
 // newValueEntry implements copySource by writing the entire value to the log.

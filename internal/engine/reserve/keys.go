@@ -26,7 +26,7 @@ var ErrTooLong = resp.Errf(
 	"nothing was written: a script or transaction that lists keys or runs into conflicts blocks other "+
 		"writes, so it must finish within %v, or up to bulk-timeout longer while it makes progress on "+
 		"large amounts of data; it may delay writes to other keys for only %v, unless it lists keys "+
-		"in order to write and its user may write every key",
+		"and its user may write every key",
 	Longest, Brief)
 
 // Table holds the reservations on one node. A job (a script or transaction) runs without locks, and

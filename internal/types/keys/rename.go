@@ -43,7 +43,7 @@ func renameCommands() []*command.Spec {
 			Summary:    "Copies a key's value to another key.",
 			Do:         doCopy,
 			Targets:    command.Targets{FindDatabases: copyDatabases, TargetDatabase: copyDatabase},
-			Costs:      command.Costs{Growth: copyGrowth},
+			Costs:      command.Costs{Growth: copyGrowth, CopiesValue: true},
 			Events:     command.Events{OtherEvent: "copy_to", GenericEvents: true},
 		},
 	}
@@ -147,7 +147,7 @@ func doCopy(c *command.Call) {
 		c.W.Int(0)
 		return
 	}
-	if e := c.Peek(from); e != nil && !c.MayCopy(e) {
+	if !c.MayCopy(from, to) {
 		return
 	}
 	c.W.Int(collection.OneIf(c.Copy(from, to, c.ExpiryOf(from))))
