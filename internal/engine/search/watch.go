@@ -85,12 +85,27 @@ func (s *Service) watch() {
 			return
 		case <-changed:
 			growth.Outdate() // the change may have arrived before the call to Set
-			timeutil.Sleep(s.data.Ctx, refreshDelay)
+			timeutil.Sleep(s.data.Ctx, s.reconcileDelay())
 		case <-ticker.C:
 			s.wakeAll()
 			s.cursors.expire()
 		}
 	}
+}
+
+// reconcileDelay returns how long changes to the definitions accumulate before the next reconcile. The
+// delay grows with the work of a reconcile, which visits every index and parses each altered one. A long
+// series of changes would otherwise take quadratic time.
+func (s *Service) reconcileDelay() time.Duration {
+	const itemsPerDelay = 32
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	mostFields := 0
+	for _, x := range s.indexes {
+		mostFields = max(mostFields, len(x.schema.Fields))
+	}
+	delay := refreshDelay * time.Duration(1+(len(s.indexes)+mostFields)/itemsPerDelay)
+	return min(delay, watchInterval)
 }
 
 // wakeAll wakes every index, so that it can detect added or removed replicas and newly available
@@ -137,8 +152,7 @@ func (s *Service) reconcile(p *partition.Partition) error {
 		wasUsed := x.used.Swap(false) && !x.status.Load().Failed
 		x.obsolete.Store(!defined[x])
 		if !defined[x] && !isFallback[x] && !wasUsed {
-			x.stop()
-			delete(s.indexes, id)
+			s.removeLocked(id)
 		}
 	}
 	return nil
@@ -157,12 +171,14 @@ func (s *Service) retireSparse() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, x := range s.indexes {
-		retired := "sparse " + id
 		status := x.status.Load()
 		// Skip an index that is out of memory, which can also appear sparse after it has discarded
 		// a huge document.
 		shouldRebuild := status.isSparse && status.isEstablished && !status.Failed
-		if shouldRebuild && !x.obsolete.Load() && s.indexes[retired] == nil {
+		if !shouldRebuild || x.obsolete.Load() {
+			continue
+		}
+		if retired := "sparse " + id; s.indexes[retired] == nil {
 			x.obsolete.Store(true)
 			delete(s.indexes, id)
 			s.indexes[retired] = x

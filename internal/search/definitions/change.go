@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
@@ -105,7 +104,7 @@ func (x *Index) Check(check Check) error {
 }
 
 // alter implements FT.ALTER by appending the new fields to the index's stored FT.CREATE arguments.
-func (s Set) alter(name string, args []string, check Check) error {
+func (s Set) alter(name string, args []string, check Check) (err error) {
 	x := s.Find(name)
 	a := schema.Arguments{Unread: args}
 	switch {
@@ -116,9 +115,14 @@ func (s Set) alter(name string, args []string, check Check) error {
 	case !a.Accept("SCHEMA") || !a.Accept("ADD") || !a.More():
 		return resp.Err("FT.ALTER requires SCHEMA ADD and at least one field")
 	}
+	if x.parsed == nil {
+		x.parsed, err = schema.Parse(x.Args())
+		if err != nil {
+			return err
+		}
+	}
 	header := []string{"SCHEMA"}
-	old := x.Args()
-	if schema.IsOnJSON(old) {
+	if x.parsed.JSON {
 		header = []string{"ON", "JSON", "SCHEMA"}
 	}
 	// Validate the added arguments as a schema of their own, behind a minimal header. Otherwise, a
@@ -127,8 +131,16 @@ func (s Set) alter(name string, args []string, check Check) error {
 	if err != nil {
 		return err
 	}
-	x.args = varint.AppendStrings(nil, append(old, added[len(header):]...))
-	return x.Check(check)
+	added = added[len(header):]
+	unchanged := len(x.parsed.Fields) - 1
+	if err := x.parsed.Extend(added); err != nil {
+		return err
+	}
+	x.appendArgs(added)
+	// The other fields were checked when they were added.
+	changed := *x.parsed
+	changed.Fields = changed.Fields[unchanged:]
+	return check(&changed)
 }
 
 func (s *Set) drop(name string, check Check) error {

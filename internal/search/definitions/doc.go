@@ -1,9 +1,8 @@
 // Package definitions encodes the definitions of a database's search indexes, and implements the
 // commands that change them.
 //
+//	value, err := editor.Change(value, "ft.create", args, authorize)
 //	set, err := definitions.Decode(value)
-//	err = set.Change("ft.create", args, authorize)
-//	value = set.Encode()
 //
 // All of a database's definitions are stored as one string value under the key database.IndexKey.
 // As a result, the log, backups, the archive, standbys and undo handle them like any other key,

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
 // A Set holds the search index definitions of one database, in creation order. It is stored as the
@@ -20,6 +21,8 @@ type Index struct {
 	Aliases []string
 	// args stays encoded, because a command reads all definitions but needs only one of them.
 	args []byte
+	// parsed is the schema as of the last FT.ALTER in this Set, or nil.
+	parsed *schema.Schema
 }
 
 // NewIndex returns a definition without aliases. args are the FT.CREATE arguments, as schema.Parse
@@ -30,6 +33,16 @@ func NewIndex(name string, args []string) *Index {
 
 // Args returns a copy of the index's FT.CREATE arguments.
 func (x *Index) Args() []string { return (&varint.Reader{Unread: x.args}).Strings() }
+
+// appendArgs appends arguments without decoding the existing ones.
+func (x *Index) appendArgs(added []string) {
+	old := varint.Reader{Unread: x.args}
+	count := old.Number() + uint64(len(added))
+	x.args = append(varint.Append(nil, count), old.Unread...)
+	for _, arg := range added {
+		x.args = varint.AppendBytes(x.args, arg)
+	}
+}
 
 var errCorrupt = resp.Errf("the search index definitions are corrupt: an administrator must delete the key %s",
 	database.IndexKeyName)
@@ -82,16 +95,18 @@ func (s Set) Find(name string) *Index {
 }
 
 func (s Set) byName(name string) *Index {
-	return s.first(func(x Index) bool { return x.Name == name })
+	return s.first(func(x *Index) bool { return x.Name == name })
 }
 
 func (s Set) byAlias(alias string) *Index {
-	return s.first(func(x Index) bool { return slices.Contains(x.Aliases, alias) })
+	return s.first(func(x *Index) bool { return slices.Contains(x.Aliases, alias) })
 }
 
-func (s Set) first(matches func(Index) bool) *Index {
-	if i := slices.IndexFunc(s, matches); i >= 0 {
-		return &s[i]
+func (s Set) first(matches func(*Index) bool) *Index {
+	for i := range s {
+		if matches(&s[i]) {
+			return &s[i]
+		}
 	}
 	return nil
 }

@@ -1,27 +1,26 @@
 package definitions
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/search/schema"
+	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
 // change applies the command in line to the encoded definitions in value, and returns the new
 // encoding. If the command fails, it returns value unchanged. Its permission check fails with the
 // error "refused" for any index on the key prefix "secret:".
-func change(t *testing.T, value []byte, line string) ([]byte, error) {
-	t.Helper()
-	set, err := Decode(value)
-	if err != nil {
-		t.Fatalf("Decode(%q) failed: %v", value, err)
-	}
+func change(editor *Editor, value []byte, line string) ([]byte, error) {
 	args := strings.Fields(line)
-	err = set.Change(args[0], args[1:], func(s *schema.Schema) error {
+	changed, err := editor.Change(value, args[0], args[1:], func(s *schema.Schema) error {
 		if s.Prefixes[0] == "secret:" {
 			return errors.New("refused")
 		}
@@ -30,7 +29,7 @@ func change(t *testing.T, value []byte, line string) ([]byte, error) {
 	if err != nil {
 		return value, err
 	}
-	return set.Encode(), nil
+	return changed, nil
 }
 
 // describe formats each index as "name[aliases] arguments".
@@ -46,6 +45,7 @@ func describe(set Set) string {
 // client may not access. wantError is a substring of the expected error, or empty if the step must
 // succeed.
 func TestChange_MatchesRedis(t *testing.T) {
+	var editor Editor
 	hidden := *NewIndex("hidden", strings.Fields("PREFIX 1 secret: SCHEMA n TAG"))
 	hidden.Aliases = []string{"h"}
 	value := Set{hidden}.Encode()
@@ -86,7 +86,7 @@ func TestChange_MatchesRedis(t *testing.T) {
 		{"ft.aliasdel y", "Alias does not exist"},
 	} {
 		var err error
-		value, err = change(t, value, step.line)
+		value, err = change(&editor, value, step.line)
 		if (err == nil) != (step.wantError == "") || !strings.Contains(fmt.Sprint(err), step.wantError) {
 			t.Errorf("%s: got error %v, want %q", step.line, err, step.wantError)
 		}
@@ -101,6 +101,7 @@ func TestChange_MatchesRedis(t *testing.T) {
 // but the name of an option can still be a prefix or a field name. In a JSON index, a path such as
 // $t is rewritten to $.t.
 func TestChange_StoresBackwardCompatibleArguments(t *testing.T) {
+	var editor Editor
 	var value []byte
 	for _, line := range []string{
 		"ft.create h PREFIX 2 TEMPORARY 1 INDEXALL enable SCHEMA $t TEXT INDEXALL TAG",
@@ -109,7 +110,7 @@ func TestChange_StoresBackwardCompatibleArguments(t *testing.T) {
 		"ft.alter j SCHEMA ADD $n NUMERIC",
 	} {
 		var err error
-		if value, err = change(t, value, line); err != nil {
+		if value, err = change(&editor, value, line); err != nil {
 			t.Fatalf("%s failed: %v", line, err)
 		}
 	}
@@ -134,7 +135,7 @@ func TestEncode_FormatIsStable(t *testing.T) {
 }
 
 func TestChange_LimitsTheNumberOfIndexes(t *testing.T) {
-	_, err := change(t, slices.Repeat(Set{*NewIndex("", nil)}, MaxIndexes).Encode(), "ft.create one SCHEMA t TEXT")
+	_, err := change(new(Editor), slices.Repeat(Set{*NewIndex("", nil)}, MaxIndexes).Encode(), "ft.create one SCHEMA t TEXT")
 	if err == nil || !strings.Contains(err.Error(), "at most 1000 indexes") {
 		t.Errorf("FT.CREATE in a full database returned %v, want an error about the limit", err)
 	}
@@ -156,24 +157,52 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// Every change decodes and encodes all definitions, but must not unpack the other indexes' arguments.
-func TestChange_CostsOneAllocationPerOtherIndex(t *testing.T) {
-	const indexes = 500
-	args := strings.Fields("PREFIX 1 doc: SCHEMA title TEXT price NUMERIC color TAG")
-	var set Set
-	for i := range indexes {
-		set = append(set, *NewIndex(fmt.Sprint("index", i), args))
-	}
-	value := set.Encode()
-	got := testing.AllocsPerRun(3, func() {
-		set, _ := Decode(value)
-		allow := func(*schema.Schema) error { return nil }
-		if err := set.Change("ft.create", append([]string{"new"}, args...), allow); err != nil {
-			t.Fatal(err)
+func TestEditor_AllocationsDoNotGrowWithEarlierChanges(t *testing.T) {
+	for _, format := range []string{
+		"ft.create index%d PREFIX 1 doc: SCHEMA title TEXT price NUMERIC",
+		"ft.alter first SCHEMA ADD $.field%d TAG",
+	} {
+		allocations := func(n int) float64 {
+			return testing.AllocsPerRun(1, func() {
+				var editor Editor
+				value, err := change(&editor, nil, "ft.create first ON JSON SCHEMA $.a TAG")
+				for i := 1; i < n && err == nil; i++ {
+					value, err = change(&editor, value, fmt.Sprintf(format, i))
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+			})
 		}
-		set.Encode()
-	})
-	if got > indexes+100 {
-		t.Errorf("FT.CREATE beside %d indexes makes %v allocations, want about one for each name", indexes, got)
+		if few, many := allocations(100), allocations(1000); many > 11*few {
+			t.Errorf("%q makes %v allocations in 100 runs and %v in 1,000, want linear growth", format, few, many)
+		}
 	}
+}
+
+// The names of some fields are also options, which would continue the preceding field.
+func TestEditor_AltersAsIfItParsedTheWholeDefinition(t *testing.T) {
+	words := rapid.SampledFrom(strings.Fields("a b c d e f SORTABLE NOINDEX NOSTEM WEIGHT TAG"))
+	kinds := rapid.SampledFrom([]string{"TEXT", "TAG", "TEXT SORTABLE", "NUMERIC NOINDEX", "TAG NUMERIC"})
+	property.Check(t, func(t *rapid.T) {
+		var editor Editor
+		definition := "SCHEMA first TEXT"
+		value, _ := change(&editor, nil, "ft.create i "+definition)
+		for range 8 {
+			added := " " + words.Draw(t, "name") + " " + kinds.Draw(t, "kind")
+			_, addedErr := schema.Parse(strings.Fields("SCHEMA" + added))
+			_, wholeErr := schema.Parse(strings.Fields(definition + added))
+			var err error
+			value, err = change(&editor, value, "ft.alter i SCHEMA ADD"+added)
+			if want := cmp.Or(addedErr, wholeErr); fmt.Sprint(err) != fmt.Sprint(want) {
+				t.Fatalf("adding%s to %s returned %v, want %v", added, definition, err, want)
+			}
+			if err == nil {
+				definition += added
+			}
+			if set, _ := Decode(value); describe(set) != "i[] "+definition {
+				t.Fatalf("the stored definition is %s, want %s", describe(set), definition)
+			}
+		}
+	})
 }

@@ -18,9 +18,7 @@ func Parse(args []string) (*Schema, error) {
 	a := &Arguments{Unread: args}
 	s := &Schema{Language: "english", Score: 1, byName: map[string]int{}, stopWords: map[string]bool{}}
 	s.parseOptions(a)
-	for a.More() {
-		s.parseField(a)
-	}
+	s.parseFields(a)
 	if len(s.Fields) == 0 {
 		a.Failf("an index needs SCHEMA and at least one field")
 	}
@@ -43,12 +41,24 @@ func Parse(args []string) (*Schema, error) {
 	return s, nil
 }
 
-// IsOnJSON reports whether valid FT.CREATE arguments define an index on JSON documents. Unlike Parse,
-// it does not read the fields.
-func IsOnJSON(args []string) bool {
-	var s Schema
-	s.parseOptions(&Arguments{Unread: args})
-	return s.JSON
+// Extend makes s equal to what Parse would return for the arguments of s followed by added, but takes
+// time only for the added ones. If it returns an error, s must be discarded.
+func (s *Schema) Extend(added []string) error {
+	// The added arguments may continue the last field, so that field is parsed again.
+	last := len(s.Fields) - 1
+	delete(s.byName, s.Fields[last].Name)
+	s.Fields = s.Fields[:last]
+	a := &Arguments{Unread: slices.Concat(s.lastField, added)}
+	s.parseFields(a)
+	return a.Err
+}
+
+// parseFields parses the arguments after SCHEMA.
+func (s *Schema) parseFields(a *Arguments) {
+	for a.More() {
+		s.lastField = a.Unread
+		s.parseField(a)
+	}
 }
 
 // parseOptions parses the arguments up to and including SCHEMA.

@@ -31,6 +31,7 @@ type Schema struct {
 	byName    map[string]int
 	stopWords map[string]bool
 	rewrites  []rewrite // used by Normalize; in argument order
+	lastField []string  // the arguments of the last field, for Extend
 }
 
 // Kind is the type of a field, spelled as in FT.CREATE.
