@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/command/commandtest"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
@@ -67,6 +68,31 @@ func TestWork_IsWeightedByTheVersionOfTheEntry(t *testing.T) {
 			if reply, work := runCounted(x, c.line); work != want || reply[0] == '-' {
 				t.Errorf("%s at version %d = %.40s in %d steps, want %d", c.line, version, reply, work, want)
 			}
+		}
+	}
+}
+
+// Job queues search a whole list once per job, and send all of those searches in one transaction.
+func TestWork_OfAQueuesBulkOperationFitsTheDefaultLimit(t *testing.T) {
+	for _, c := range []struct {
+		operation, job, search string
+		backlog, searches      int
+	}{
+		{"addBulk of Bull 4.16.5", "%d", "LINSERT jobs BEFORE 199999 new", 200_000, 1000},
+		{"delByFunction of node-resque 9.7.1", `{"class":"mail","queue":"work","args":[%d]}`,
+			`LREM jobs 0 {"class":"mail","queue":"work","args":[5000]}`, 12_000, 12_000},
+	} {
+		x := commandtest.New(t, types.Table(), 2)
+		x.Version = clusterversion.V6
+		push := words("RPUSH jobs")
+		for i := range c.backlog {
+			push = append(push, fmt.Appendf(nil, c.job, i))
+		}
+		x.Run(push)
+		reply, work := runCounted(x, c.search)
+		if total := work * int64(c.searches); total > int64(config.Default().WorkLimit) || reply[0] < '1' {
+			t.Errorf("%s: a search returned %s, and all take %d steps; want a match within work-limit",
+				c.operation, reply, total)
 		}
 	}
 }

@@ -52,6 +52,22 @@ func anyBytes() *rapid.Generator[[]byte] {
 	)
 }
 
+// The files of pzstd begin with a skippable frame instead of zstd's usual magic number.
+func TestInput_DecompressesZstdAfterASkippableFrame(t *testing.T) {
+	file := bytes.NewBufferString("\x50\x2A\x4D\x18" + "\x04\x00\x00\x00" + "skip")
+	out, err := NewOutput(file, "dump.zst", JSONL, TableOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(out.Write(&Record{Key: []byte("k"), Value: []byte("v")}), out.Commit()); err != nil {
+		t.Fatal(err)
+	}
+	got, bad := readAll(t, file.Bytes(), Options{Name: "dump", Format: JSONL})
+	if len(bad) > 0 || len(got) != 1 || string(got[0].Key) != "k" {
+		t.Errorf("read %+v with the errors %v, want only the key k", got, bad)
+	}
+}
+
 // TestDump_RoundTripsExactly writes random records as JSONL, with and without compression, and
 // checks that reading the file returns the same records.
 func TestDump_RoundTripsExactly(t *testing.T) {
