@@ -37,35 +37,30 @@ func (c *conn) executeListing(r *request.Request, out *request.Reply) (task, err
 		if c.engine.countsMovedKeys(dataset.AllPartitions) {
 			return c.engine.listLater(r, nil, c.listWhenCounted), nil
 		}
-		return c.afterPrepared(r, out, c.list)
-	case command.TagRandomKey:
-		return c.afterPrepared(r, out, c.list)
+		return c.afterPrepared(r, out, c.listBriefly, c.list)
+	case command.TagRandomKey, command.TagKeys:
+		return c.afterPrepared(r, out, c.listBriefly, c.list)
 	case command.TagScan, command.TagClusterScan:
 		if !request.IsLongScan(r.Commands[0].Args) {
-			return c.afterPrepared(r, out, c.list)
+			return c.afterPrepared(r, out, c.listBriefly, c.list)
 		}
 	}
-	// The remaining commands, such as KEYS, scan whole partitions. They run as tasks so that they
-	// do not block other connections, but a task costs more than listing a few keys.
-	prepared := c.engine.preparedWrites(r)
-	if prepared == nil && r.Commands[0].Spec.Tag == command.TagKeys {
-		if err := listNow(r, out, c.listBriefly); !errors.Is(err, request.ErrLongListing) {
-			return nil, err
-		}
-	}
-	return c.engine.listLater(r, prepared, c.list), nil
+	// The remaining commands scan whole partitions. They run as tasks so that they do not block other
+	// connections.
+	return c.engine.listLater(r, c.engine.preparedWrites(r), c.list), nil
 }
 
 // list writes the reply for executeListing, without waiting for prepared transactions. It may be
 // called on any goroutine.
 func (c *conn) list(r *request.Request, out *request.Reply) error { return c.listKeys(r, out, false) }
 
-// listBriefly is like list, but gives up on a KEYS that takes long.
+// listBriefly is like list, but returns request.ErrLongListing for a KEYS that takes long, and
+// instead of waiting for a write.
 func (c *conn) listBriefly(r *request.Request, out *request.Reply) error {
 	return c.listKeys(r, out, true)
 }
 
-// listKeys implements list. For brief, see request.Lister.Brief.
+// listKeys implements list and listBriefly.
 func (c *conn) listKeys(r *request.Request, out *request.Reply, brief bool) error {
 	e := c.engine
 	cmd := &r.Commands[0]
@@ -93,6 +88,10 @@ func (c *conn) listKeys(r *request.Request, out *request.Reply, brief bool) erro
 		// Any replica of the slot can serve these commands.
 		listing = e.NewListing(true, false)
 	}
+	if r.Level != wire.Local {
+		listing.Now = r.Now
+	}
+	listing.MustNotWait = brief
 	lister := e.NewLister(listing, r.Caller, out.Lease)
 	lister.Brief = brief
 	err := lister.Execute(out.W, *cmd)
@@ -186,19 +185,17 @@ func (e *Engine) awaitBarriers(partitions []*partition.Partition, level wire.Con
 	return cmp.Or(errs...)
 }
 
-// afterPrepared calls list once the cross-partition transactions that are currently prepared have
-// been resolved. If there are none, it calls list immediately and returns a nil task.
-func (c *conn) afterPrepared(r *request.Request, out *request.Reply, list lister) (task, error) {
+// afterPrepared returns a task that calls list once the cross-partition transactions that are currently
+// prepared have been resolved. A task costs more than listing a few keys, so if there are no such
+// transactions, afterPrepared first tries listBriefly, and returns a nil task if that suffices.
+func (c *conn) afterPrepared(r *request.Request, out *request.Reply, listBriefly, list lister) (task, error) {
 	prepared := c.engine.preparedWrites(r)
-	if prepared == nil && !c.engine.delaysListings() {
-		return nil, listNow(r, out, list)
+	if prepared == nil {
+		if err := listNow(r, out, listBriefly); !errors.Is(err, request.ErrLongListing) {
+			return nil, err
+		}
 	}
 	return c.engine.listLater(r, prepared, list), nil
-}
-
-// delaysListings reports whether a commit in flight may extend a key that has just expired.
-func (e *Engine) delaysListings() bool {
-	return slices.ContainsFunc(e.Present(), (*partition.Partition).DelaysReads)
 }
 
 // A lister writes the reply to a request that lists or counts keys.
@@ -218,14 +215,6 @@ func (e *Engine) listLater(r *request.Request, prepared []partition.PreparedTran
 	saved := new(request.Copy)
 	saved.Set(r)
 	return e.repeatable(r, func(later *request.Reply) error {
-		if e.delaysListings() {
-			for _, p := range e.Present() {
-				if p.AwaitHolds(e.Ctx, saved.Now) != nil {
-					return dataset.ErrShuttingDown
-				}
-			}
-			prepared = e.preparedWrites(&saved.Request) // the commit may have been a PREPARE
-		}
 		if prepared != nil {
 			if err := e.AwaitBatches(prepared...); err != nil {
 				return err

@@ -78,7 +78,7 @@ func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error
 		if e.Clustered && r.Level != wire.Local {
 			return e.listLater(r, nil, c.countAfterBarriers), nil
 		}
-		return c.afterPrepared(r, out, c.count)
+		return c.afterPrepared(r, out, c.count, c.count)
 	case wire.OpMemory:
 		return e.scanMemory(r)
 	case wire.OpWatch:

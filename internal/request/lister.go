@@ -96,7 +96,8 @@ type Lister struct {
 // errNoMemoryForStep means that a step was not taken, because its keys could not be charged.
 var errNoMemoryForStep = errors.New("no memory for the next keys")
 
-// ErrLongListing means that a Brief listing was abandoned, and must be repeated without that restriction.
+// ErrLongListing means that a listing was abandoned because it would take long or have to wait, and must
+// be repeated on a goroutine of its own.
 var ErrLongListing = errors.New("the listing is not brief")
 
 // Execute runs cmd and writes its reply to w. If it returns an error, it has not written a reply.

@@ -17,7 +17,7 @@ import (
 
 // renewals is a workload of scripts, transactions and reads with many expiring keys. Each round creates
 // keys that expire one millisecond apart. While they do, one user extends all of them in a single
-// request, and the others read them. It checks these rules:
+// request, and the others read or list them. It checks these rules:
 //
 //   - Every request sees the keys as of a single time, so the absent keys come first.
 //   - A key that a client has seen expire is never extended or seen again.
@@ -33,9 +33,10 @@ const renewalKeys = 32
 
 // A renewalRound holds the keys of one round, and what its clients have observed.
 type renewalRound struct {
-	w     *World
-	keys  []string
-	first time.Time // when the first key expires
+	w      *World
+	prefix string // of all keys
+	keys   []string
+	first  time.Time // when the first key expires
 	// goneAt is the time of the first reply in which each key was absent, or zero.
 	goneAt   [renewalKeys]time.Time
 	extended [renewalKeys]bool
@@ -58,8 +59,9 @@ func (l *renewals) runRound(ctx context.Context) {
 	if !spread {
 		prefix = "{" + prefix + "}"
 	}
+	r.prefix = prefix + ":"
 	for i := range renewalKeys {
-		r.keys = append(r.keys, fmt.Sprint(prefix, ":", i))
+		r.keys = append(r.keys, fmt.Sprint(r.prefix, i))
 	}
 	const create = `for i, key in ipairs(KEYS) do redis.call('SET', key, 1, 'PXAT', ARGV[1] + i - 1) end return 1`
 	if l.redis.do(ctx, r.eval(create, strconv.FormatInt(r.first.UnixMilli(), 10))...).Got != "1" {
@@ -127,17 +129,36 @@ func (l *renewals) extend(ctx context.Context, r *renewalRound) lincheck.Reply {
 	return reply
 }
 
-// read reads either all keys or the one that has just expired, several times.
+// read reads all keys, lists them, or reads the one that has just expired, several times.
 func (r *renewalRound) read(ctx context.Context, u *user) {
 	for range 4 {
 		time.Sleep(u.upTo(4 * time.Millisecond))
 		began := time.Now()
-		if u.rng.IntN(4) == 0 {
+		switch u.rng.IntN(4) {
+		case 0:
 			r.record(began, 0, u.redis.do(ctx, append([]string{"mget"}, r.keys...)...), false)
-			continue
+		case 1:
+			r.recordListing(began, u.redis.do(ctx, "keys", r.prefix+"*"))
+		default:
+			i := min(max(int(began.Sub(r.first).Milliseconds()), 0), renewalKeys-1)
+			r.record(began, i, u.redis.do(ctx, "get", r.keys[i]), false)
 		}
-		i := min(max(int(began.Sub(r.first).Milliseconds()), 0), renewalKeys-1)
-		r.record(began, i, u.redis.do(ctx, "get", r.keys[i]), false)
+	}
+}
+
+// recordListing checks the reply to KEYS. A listing does not see its keys as of a single time, so each
+// key counts as a read of its own.
+func (r *renewalRound) recordListing(began time.Time, reply lincheck.Reply) {
+	if reply.Outcome != lincheck.OK {
+		return
+	}
+	listed := strings.Fields(strings.Trim(reply.Got, "[]"))
+	for i, key := range r.keys {
+		reply.Got = "nil"
+		if slices.Contains(listed, key) {
+			reply.Got = "1"
+		}
+		r.record(began, i, reply, false)
 	}
 }
 

@@ -160,3 +160,49 @@ func TestExpiry_IsNotReportedWhileAShortWriteExtendsTheKey(t *testing.T) {
 		}
 	})
 }
+
+// This is like the previous test, for the requests that find keys without naming them.
+func TestExpiry_DoesNotHideAKeyFromListingsWhileAShortWriteExtendsIt(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		const nodePort, redisClusterPort = ":8342", ":8346"
+		m.adjust = func(i int, c *vegadb.Config) {
+			c.ReadConsistency = "lease"
+			c.RedisClusterAddr = hostOf(i) + redisClusterPort
+		}
+		z := newZonedCluster(m)
+		writer := resptest.Dial(t, z.servers[0])
+		const create, extend = "HSET doc:$a n 1 text v; PEXPIREAT doc:$a %d", "PERSIST doc:$a"
+		const extendField = "HPERSIST doc:$a FIELDS 1 "
+		for _, c := range []struct{ create, extend, read, want string }{
+			{create, extend, "KEYS doc:*", "doc:"},
+			{create, extend, "SCAN 0 MATCH doc:* COUNT 1000", "doc:"},
+			{create, extend, "READONLY; KEYS doc:*", "doc:"},
+			{create, extend, "FT.SEARCH idx *", "doc:"},
+			{"HSETEX doc:$a PXAT %d FIELDS 1 n 1", extendField + "n", `FT.SEARCH idx "@n:[1 1]"`, "doc:"},
+			{"HSETEX doc:$a PXAT %d FIELDS 1 text v", extendField + "text", "FT.SEARCH idx *", "text"},
+		} {
+			deadline := time.Now().Add(8 * roundTrip).Truncate(time.Millisecond)
+			z.send(writer, fmt.Sprintf(c.create, deadline.UnixMilli())+"; GET $a")
+			var readers sync.WaitGroup
+			for _, server := range z.servers {
+				commands := strings.Split(c.read, "; ")
+				if commands[0] == "READONLY" { // the node lists its own replicas
+					server = strings.Replace(server, nodePort, redisClusterPort, 1)
+				}
+				for quarter := -4; quarter <= 4; quarter++ {
+					reader := resptest.Dial(t, server)
+					readers.Go(func() {
+						time.Sleep(time.Until(deadline) + time.Duration(quarter)*roundTrip/4)
+						reader.SendAll(commands...)
+						if reply := reader.ReceiveN(len(commands))[len(commands)-1]; !strings.Contains(reply, c.want) {
+							t.Errorf("%s at %s returned %q beside %s, want %s", c.read, server, reply, c.extend, c.want)
+						}
+					})
+				}
+			}
+			time.Sleep(time.Until(deadline) - time.Millisecond)
+			z.send(writer, c.extend)
+			readers.Wait()
+		}
+	})
+}

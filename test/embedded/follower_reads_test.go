@@ -118,10 +118,17 @@ func TestFollowerRead_KeysExpireByTheLeadersClock(t *testing.T) {
 		c.Want("+OK", "SET k v PX 20")
 		setClock(i, -time.Hour)
 		time.Sleep(20 * time.Millisecond)
+		tried := func() uint64 { return follower.Facts().Cluster.Reads.ByLevel["linearizable"] }
+		before := tried()
 		c.Want(nil, "GET k")
-		// The follower must have looked at the key itself. It then asks the leader to confirm the expiry.
-		if readsAtFollowers(follower) == 3 {
-			t.Error("the follower forwarded the read without trying it")
+		// The follower looks at the key itself, but only the leader can confirm such a recent expiry.
+		if n, served := tried()-before, readsAtFollowers(follower); n == 0 || served != 3 {
+			t.Errorf("the follower tried %d more reads and has served %d, want some and still 3", n, served)
+		}
+		time.Sleep(2 * time.Second) // the log time passes the expiry
+		c.Want(nil, "GET k")
+		if n := readsAtFollowers(follower); n != 4 {
+			t.Errorf("the follower served %d reads, want 4", n)
 		}
 	})
 }

@@ -1,8 +1,11 @@
 package dataset
 
 import (
+	"bytes"
 	"cmp"
+	"context"
 	"errors"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -19,8 +22,15 @@ import (
 type Listing struct {
 	// Redirects selects the behavior of CLUSTERSCAN: Walk stays within the cursor's partition, and
 	// fails with a redirect if the listing does not include that partition.
-	Redirects   bool
-	redirectErr error
+	Redirects bool
+	// Now, if not 0, is the time by which the caller judges expiry. Before Walk visits a key that has
+	// expired by then, it waits for the writes that may still extend the key.
+	Now int64
+	// MustNotWait makes the listing fail with request.ErrLongListing instead of waiting.
+	MustNotWait bool
+
+	err     error                  // why a call to Walk failed
+	settled []*partition.Partition // partitions in which the listing has already waited
 
 	data         *Dataset
 	fromReplicas bool // include every partition that has a replica here
@@ -33,6 +43,9 @@ type Listing struct {
 
 var errGap = resp.NewError("CLUSTERDOWN",
 	"Some partitions have no known leader, so their keys would be missing; try again in a moment")
+
+var errExpiryInDoubt = resp.NewError("CLUSTERDOWN",
+	"Some keys have just expired, and the writes that may extend them have not finished; try again in a moment")
 
 // NewListing returns a Listing of the partitions that this node leads or, if fromReplicas is set,
 // of all partitions that have a replica on this node. If strict is set, the listing fails when it
@@ -61,6 +74,58 @@ func (l *Listing) HasGap() bool { return l.gap }
 // Walk implements request.KeySource. It visits about limit entries, starting at cursor, and returns
 // the next cursor. The caller must check Failure afterward.
 func (l *Listing) Walk(filter *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
+	var doubtful [][]byte
+	next = l.scan(filter, cursor, limit, func(e *store.Entry) {
+		if command.Expired(e.ExpireAt, l.Now) && l.isInDoubt(e) {
+			doubtful = append(doubtful, bytes.Clone(e.Key))
+		} else {
+			visit(e)
+		}
+	})
+	for i := 0; i < len(doubtful) && l.err == nil; i++ {
+		l.err = l.visitSettled(doubtful[i], visit)
+	}
+	return next
+}
+
+// isInDoubt reports whether a write may still extend e, which has expired and whose stripe is locked.
+func (l *Listing) isInDoubt(e *store.Entry) bool {
+	p := l.data.Partition(e.Key)
+	switch {
+	case slices.Contains(l.settled, p):
+		return false
+	case p.ExpiryInDoubt(e, l.Now):
+		return p.DelaysReads() || !p.TrySealExpiry(l.Now)
+	}
+	return p.Locks() != nil
+}
+
+// visitSettled visits key, if it still exists once its expiry is no longer in doubt.
+func (l *Listing) visitSettled(key []byte, visit func(*store.Entry)) error {
+	if l.MustNotWait {
+		return request.ErrLongListing
+	}
+	p := l.data.Partition(key)
+	if !slices.Contains(l.settled, p) {
+		ctx, cancel := context.WithTimeout(l.data.Ctx, partition.MaxLockWait)
+		defer cancel()
+		// A split or the removal of the replica may have taken the key away in the meantime.
+		if l.data.SettleExpiry(ctx, p, l.Now) != nil || l.data.Partition(key) != p || !l.data.Leadership.HasReplica(p) {
+			return errExpiryInDoubt
+		}
+		l.settled = append(l.settled, p)
+	}
+	stripe, hash := p.Table.LockKey(key)
+	defer stripe.Unlock()
+	var e store.Entry
+	if stripe.Find(hash, key, &e) {
+		visit(&e)
+	}
+	return nil
+}
+
+// scan is like Walk, but does not wait for any writes.
+func (l *Listing) scan(filter *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
 	if !l.Redirects {
 		return l.data.Scan(filter, cursor, limit, l.Includes, visit)
 	}
@@ -72,7 +137,7 @@ func (l *Listing) Walk(filter *store.Filter, cursor uint64, limit int, visit fun
 	// Check again after the scan, because a replica that was removed during the scan may have lost
 	// keys.
 	if !included || !l.Includes(p) {
-		l.redirectErr = cmp.Or(l.data.Leadership.Leader(p), partition.NoLeaderError(p.Number))
+		l.err = cmp.Or(l.data.Leadership.Leader(p), partition.NoLeaderError(p.Number))
 	}
 	return next
 }
@@ -80,14 +145,12 @@ func (l *Listing) Walk(filter *store.Filter, cursor uint64, limit int, visit fun
 // Failure implements request.KeySource.
 func (l *Listing) Failure() error {
 	switch {
-	case l.redirectErr != nil:
-		return l.redirectErr
-	case l.gap:
-		return errGap
 	case l.data.Ctx.Err() != nil:
 		return request.ErrShutdown
+	case l.err == nil && l.gap:
+		return errGap
 	}
-	return nil
+	return l.err
 }
 
 // KeyCounts implements request.KeySource.

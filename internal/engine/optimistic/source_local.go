@@ -34,7 +34,9 @@ func (s *localSource) executeUndeclared(w *resp.Writer, cmd request.Command) err
 	if cmd.Spec.Tag != command.TagRandomKey || !s.flushed.IsEmpty() {
 		return s.jobBatch.executeUndeclared(w, cmd)
 	}
-	return s.ws.newLister(s.runner.NewListing(false, false), nil).Execute(w, cmd)
+	from := s.runner.NewListing(false, false)
+	from.Now = min(s.ws.now, s.runner.Node.Now()) // a time in the future cannot be sealed
+	return s.ws.newLister(from, nil).Execute(w, cmd)
 }
 
 // beginListing reserves the given partition, or all partitions if it is nil, so that scan and count

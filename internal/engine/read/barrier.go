@@ -167,15 +167,19 @@ func (b *readBarrier) endRead(slots *ring.Table) error {
 		grant = b.renewed
 	}
 	// BeginRead counted only the first read, so later reads are counted here.
-	if b.used {
+	isFirst := !b.used
+	if !isFirst {
 		b.partition.CountRead(b.level, b.grant)
 	}
 	b.used = true
-	if !grant.Recheck {
-		return nil
+	var err error
+	if grant.Recheck {
+		err = data.Leadership.EndRead(b.partition, grant)
 	}
-	err := data.Leadership.EndRead(b.partition, grant)
 	if err == nil {
+		if isFirst && b.grant.AtFollower {
+			b.partition.CountFollowerRead()
+		}
 		return nil
 	}
 	if _, moved := errors.AsType[*partition.NotLeaderError](err); moved {

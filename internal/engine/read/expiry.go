@@ -5,6 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // This file keeps a read from reporting an expiry that a write in flight may still undo (see
@@ -37,16 +38,27 @@ func (rd *pendingRead) mustSeal(p *partition.Partition) bool {
 // read fails instead, with an error that redirects it to the leader.
 func (rd *pendingRead) awaitSeal(now int64) {
 	data := rd.reader.service
-	var partitions []*partition.Partition
-	for key := range rd.request.Keys() {
-		p := data.Partitions[rd.route.Slots.Of(key)]
-		if !slices.Contains(partitions, p) && rd.mustSeal(p) {
-			partitions = append(partitions, p)
-		}
-	}
+	partitions := slices.DeleteFunc(rd.partitions(), func(p *partition.Partition) bool { return !rd.mustSeal(p) })
 	rd.sealedAt = now
 	data.Background.Go(func() {
 		rd.waitErr = data.SealExpiry(partitions, now)
 		rd.reply.Done()
 	})
+}
+
+// partitions returns a new list of the partitions that a deferred read may access.
+func (rd *pendingRead) partitions() (list []*partition.Partition) {
+	data := rd.reader.service
+	switch isScan := rd.request.Form == request.NativeQuery; {
+	case isScan && rd.route.Partition != nil:
+		return []*partition.Partition{rd.route.Partition}
+	case isScan:
+		return slices.Clone(data.Present())
+	}
+	for key := range rd.request.Keys() {
+		if p := data.Partitions[rd.route.Slots.Of(key)]; !slices.Contains(list, p) {
+			list = append(list, p)
+		}
+	}
+	return list
 }

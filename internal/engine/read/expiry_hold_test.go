@@ -86,3 +86,34 @@ func TestExpiry_ThatAReadHasSeenIsNotUndoneByAnEarlierWrite(t *testing.T) {
 		})
 	}
 }
+
+// The test plays a script that lists keys under a write lock, while an earlier write is waiting.
+func TestExpiry_DuringAWriteLockIsNotUndoneByAWaitingWrite(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		data := enginetest.Standalone(t)
+		key := []byte("k")
+		p := data.Partition(key)
+		enginetest.Write(t, data, "SET k v PX 10")
+		arrived := data.Node.Now()
+		lock, err := data.Set.Writer.LockWrites(t.Context(), data.Present())
+		if err != nil {
+			t.Fatal(err)
+		}
+		hold := data.Set.HoldExpiry([]*partition.Partition{p}, arrived+9, partition.HoldsWrites)
+		time.Sleep(20 * time.Millisecond)
+		lock.Release()
+
+		part := partition.Part{Partition: p, Entry: command.AppendPersist(command.Begin(nil), key, 0), Hold: hold}
+		if _, err := data.Submitter.SubmitPart(arrived, &part); !errors.Is(err, partition.ErrCheckFailed) {
+			t.Errorf("the commit of a job that saw the key alive returned %v, want ErrCheckFailed", err)
+		}
+		hold.Release()
+		part.Hold = nil
+		if _, err := data.Submitter.SubmitPart(arrived, &part); err != nil {
+			t.Fatal(err)
+		}
+		if applied := p.Table.Time(); applied < arrived+10 {
+			t.Errorf("PERSIST was applied %d ms after its arrival, want after the key's expiry", applied-arrived)
+		}
+	})
+}

@@ -25,6 +25,10 @@ type barrier struct {
 	// times maps each covered partition to the time, in Unix milliseconds, that the search uses for
 	// expiry.
 	times map[int]int64
+	// settled holds the part of each of those times up to which no write can undo an expiry; see expiry.go.
+	settled map[int]int64
+	// atFollower lists the replicas that are read as followers, until the statistics include them.
+	atFollower []*partition.Partition
 	// keysOnly is true if the search only lists keys. It then does not have to wait for documents
 	// whose indexing was postponed because memory is short.
 	keysOnly bool
@@ -51,9 +55,10 @@ func (w readWaiter) Failed(err error) { w <- err }
 
 // passBarrier passes a linearizable read barrier on the given local replicas, which may be
 // followers, and then waits for their prepared transactions to finish. If useLease is true, a
-// leader may rely on its lease instead. The only possible error is errRetry.
+// leader may rely on its lease instead. If settles is true, passBarrier also waits for the writes that
+// may extend an expired document. The only possible error is errRetry.
 func (s *Service) passBarrier(
-	ctx context.Context, slots *ring.Table, replicas []position, useLease bool,
+	ctx context.Context, slots *ring.Table, replicas []position, useLease, settles bool,
 ) (*barrier, error) {
 	level := wire.Linearizable
 	if useLease {
@@ -74,18 +79,25 @@ func (s *Service) passBarrier(
 			return nil, errRetry
 		}
 	}
-	b := &barrier{slots: slots, times: make(map[int]int64, len(replicas))}
-	now := s.data.Node.Now()
+	b := &barrier{slots: slots, times: make(map[int]int64, len(replicas)), settled: make(map[int]int64, len(replicas))}
+	localTime := s.data.Node.Now()
 	for i, at := range replicas {
 		p := s.data.Partitions[at.partition]
-		if p.AwaitHolds(ctx, now) != nil || (p.Locks() != nil && p.Prepared().Wait(ctx) != nil) {
-			return nil, errRetry
-		}
-		b.times[p.Number] = now
+		now := localTime
 		// A follower uses the leader's time, so that both agree on which keys have expired.
 		if grants[i].AtFollower {
-			b.times[p.Number] = p.LeaderTime()
+			now = p.LeaderTime()
+			b.atFollower = append(b.atFollower, p)
 		}
+		b.times[p.Number] = now
+		// The settled time does not account for a prepared transaction, so it is read before the wait.
+		b.settled[p.Number] = min(now, p.SettledTime())
+		if p.Locks() != nil && p.Prepared().Wait(ctx) != nil {
+			return nil, errRetry
+		}
+	}
+	if settles && s.settle(ctx, b) != nil {
+		return nil, errRetry
 	}
 	if s.data.Slots.Load() != slots {
 		// A partition has split, and the barrier does not cover the new partition.

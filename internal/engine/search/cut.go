@@ -28,6 +28,7 @@ type cutState struct {
 	holdsIndex bool
 	slowAt     time.Time
 	isSlow     bool // whether it is counted in localIndex.slowReaders
+	inDoubt    bool // see checkExpiry
 }
 
 // atCut calls run while the index is at a cut that is at least as recent as the barrier. It returns
@@ -53,6 +54,15 @@ func (r *round) atCut(ctx context.Context, run func() error) (err error) {
 	if !r.tables.followsAll(r.barrier) {
 		return errRetry
 	}
+	if r.inDoubt {
+		return errInDoubt
+	}
+	if err == nil {
+		for _, p := range r.barrier.atFollower {
+			p.CountFollowerRead()
+		}
+		r.barrier.atFollower = nil
+	}
 	return err
 }
 
@@ -65,6 +75,10 @@ func (r *round) beginCut(ctx context.Context) error {
 	}
 	r.cutState = cutState{tables: &r.index.tables, holdsIndex: true, slowAt: time.Now().Add(r.index.slowAfter())}
 	r.Outdated = nil
+	if r.index.hasUnsettledDeadline(r.barrier) {
+		r.endCut()
+		return errInDoubt
+	}
 	// If the changed documents cannot be indexed separately, wait for a new cut after all.
 	if isOutdated && !r.overtake() {
 		r.endCut()

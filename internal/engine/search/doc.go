@@ -104,7 +104,7 @@
 // # Invariants
 //
 //   - A search sees every write that was acknowledged before it started, and does not see anything
-//     that had expired by then.
+//     that had expired by then. A document or field that it has seen expire does not come back (expiry.go).
 //   - A search sees either all of a transaction or none of it. On a standalone node, it reflects a
 //     single point in time. In a cluster, each partition is read at its own point in time during
 //     the search.

@@ -26,8 +26,10 @@ type readResult struct {
 	// deadline is the earliest expiry time of the key and the fields that were read. At that time,
 	// the document may change without being written. Zero means that nothing expires.
 	deadline int64
-	work     int64 // work spent evaluating JSONPaths
-	err      error // set if a JSONPath failed, so values may be missing
+	// lastExpiry is the latest expiry time that has hidden the key or a field, or zero.
+	lastExpiry int64
+	work       int64 // work spent evaluating JSONPaths
+	err        error // set if a JSONPath failed, so values may be missing
 }
 
 // documents pools document structs so that their buffers can be reused.
@@ -46,7 +48,7 @@ func (x *tables) readDocument(r *replica, key []byte, now int64, use func(index.
 	}
 	defer pinned.Release()
 	if command.Expired(pinned.ExpireAt, now) {
-		return readResult{}
+		return readResult{lastExpiry: pinned.ExpireAt}
 	}
 	d := documents.Get().(*document)
 	defer documents.Put(d)
@@ -78,6 +80,7 @@ func (d *document) endJSON() bool {
 // field's expiry time.
 func (d *document) isLive(field store.Element) bool {
 	if command.Expired(field.ExpireAt, d.now) {
+		d.lastExpiry = max(d.lastExpiry, field.ExpireAt)
 		return false
 	}
 	if field.ExpireAt != 0 && (d.deadline == 0 || field.ExpireAt < d.deadline) {

@@ -430,7 +430,7 @@ func (x *localIndex) canUseCut(b *barrier, earlierCuts uint64) bool {
 	isOlder := x.cuts.Load() == earlierCuts
 	for number, now := range b.times {
 		r := x.replicas[number]
-		_, expires := r.deadlines.due(now)
+		_, expires := r.deadlines.due(b.settled[number])
 		mayMissWrites := isOlder && r.hasChanged()
 		if expires || r.wasAhead(now) || mayMissWrites {
 			return false
@@ -472,20 +472,20 @@ func (x *localIndex) advance(ctx context.Context, b *barrier) (err error) {
 	} else {
 		x.cut()
 		for number, now := range b.times {
-			x.expire(x.replicas[number], now)
+			x.expire(x.replicas[number], now, b.settled[number])
 		}
 	}
 	return x.catchUpSome(b)
 }
 
-// expire advances a partition's time to now, and adds the documents whose deadlines have passed to
-// the backlog.
-func (x *localIndex) expire(r *replica, now int64) {
+// expire advances a partition's time to settled, and adds the documents whose deadlines have passed
+// to the backlog. now is the time of the search.
+func (x *localIndex) expire(r *replica, now, settled int64) {
 	if r.wasAhead(now) {
 		x.attach(r)
 		return
 	}
-	r.now = max(r.now, now)
+	r.now = max(r.now, settled)
 	for key, ok := r.deadlines.due(r.now); ok; key, ok = r.deadlines.due(r.now) {
 		r.deadlines.set(key, 0)
 		x.backlog = append(x.backlog, key)

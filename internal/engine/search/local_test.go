@@ -80,7 +80,7 @@ func (f fixture) startRound() *round {
 	for i := range all {
 		all[i].partition = i
 	}
-	r := f.service.newRound(f.Context(), subquery{assigned: all}, enginetest.NewReply().Lease)
+	r := f.service.newRound(f.Context(), subquery{assigned: all, settles: true}, enginetest.NewReply().Lease)
 	r.index = f.index
 	if err := r.start(slots); err != nil {
 		f.Fatal(err)

@@ -97,9 +97,10 @@ func (r *round) overtake() bool {
 		_, key := database.Split(stored)
 		d.keys = append(d.keys, string(key))
 		fits := true
-		r.tables.readDocument(owner, stored, r.timeOf(owner), func(document index.Document) {
+		read := r.tables.readDocument(owner, stored, r.timeOf(owner), func(document index.Document) {
 			fits = d.index.Set(string(key), slot, document, maxDeltaBytes-charged)
 		})
+		r.checkExpiry(owner, read)
 		grown := max(d.index.Bytes()-charged, 0)
 		charged += grown
 		if !fits || charged >= maxDeltaBytes || r.charge(int(grown)) != nil {

@@ -213,9 +213,11 @@ func (s *Service) serveSearch(in *exchange.Reader) ([]byte, error) {
 		return nil, err
 	}
 	body, err := r.runForPeer()
-	for lease.Err() != nil {
+	for lease.Err() != nil || (err == errInDoubt && !r.settles) {
 		lease.Shrink(r.charged)
-		if err = awaitMemory(ctx, &lease); err != nil {
+		if lease.Err() == nil {
+			r.settles = true
+		} else if err = awaitMemory(ctx, &lease); err != nil {
 			break
 		}
 		statistics := r.Statistics
@@ -329,7 +331,8 @@ func (s *Service) serveDefinitions(*exchange.Reader) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(s.data.Ctx, defaultTimeout)
 	defer cancel()
 	slots := s.data.Slots.Load()
-	if _, err := s.passBarrier(ctx, slots, []position{{partition: partitionOfDefinitions(slots)}}, false); err != nil {
+	replicas := []position{{partition: partitionOfDefinitions(slots)}}
+	if _, err := s.passBarrier(ctx, slots, replicas, false, false); err != nil {
 		return nil, err
 	}
 	numbers, err := s.withDefinitions()

@@ -160,6 +160,8 @@ func (c *search) run(timeout time.Duration) error {
 			return dataset.ErrShuttingDown
 		case err == errOtherPage, err == errDeclined:
 			continue
+		case err == errInDoubt:
+			c.settles = true
 		case err == errConflict:
 			conflicts++
 		case err == errRetry:

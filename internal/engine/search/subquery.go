@@ -50,6 +50,7 @@ type subquery struct {
 	pause      uint64     // owner of the coordinator's pause, or 0 if not paused
 	partitions int        // partition count, which identifies the slot table
 	useLease   bool       // whether a leader may rely on its lease
+	settles    bool       // set after errInDoubt, and not sent to other nodes
 	assigned   []position // partitions to search, each with its highest allowed mark
 }
 
@@ -94,7 +95,7 @@ func (r *round) start(slots *ring.Table) (err error) {
 		}
 		r.Slots = func(slot int) bool { return included[slots.OfSlot(uint16(slot))] }
 	}
-	r.barrier, err = r.passBarrier(r.ctx, slots, r.assigned, r.useLease)
+	r.barrier, err = r.passBarrier(r.ctx, slots, r.assigned, r.useLease, r.settles)
 	return err
 }
 
@@ -124,6 +125,7 @@ func (r *round) load(key string, use func(index.Document)) {
 	stored := r.tables.storedKey(key)
 	owner, _ := r.tables.ownerOf(stored)
 	read := r.tables.readDocument(owner, stored, r.timeOf(owner), use)
+	r.checkExpiry(owner, read)
 	r.Work(int(read.work))
 	r.Err = cmp.Or(r.Err, read.err, r.chargePins(owner))
 	if !read.found {

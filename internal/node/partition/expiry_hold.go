@@ -191,8 +191,8 @@ func (p *Partition) admitDuringHolds(part *Part) error {
 	until := p.holds.earliest[HoldsWrites].Load()
 	own := part.Hold
 	switch {
-	// Another leader may have let the keys expire in the meantime.
-	case own != nil && own.term != p.raft.Term():
+	// Another leader, or the owner of a WriteLock, may have seen the keys expire in the meantime.
+	case own != nil && (own.term != p.raft.Term() || p.writeTime(own.until) > own.until):
 		return ErrCheckFailed
 	case until == 0, part.Internal, own != nil && own.until <= until, p.set.Now() <= until:
 		return nil

@@ -20,8 +20,8 @@ import (
 // before it may report the expiry: it makes later writes use at least that time, waits for the writes
 // in flight, and reads again. Reads of other keys never wait, and a write only compares two numbers.
 //
-// Like an ExpiryHold, a seal exists only in the leader's memory. A follower cannot seal, and passes the
-// read on to the leader.
+// Like an ExpiryHold, a seal exists only in the leader's memory. A follower passes a read of keys on to
+// the leader. For a listing or a search, it asks the leader for a seal instead (see AdoptSeal).
 
 // ExpiryInDoubt reports whether e, or one of its hash fields, has expired at now, although a write in
 // flight may still extend it. The caller must hold the lock of e's stripe.
@@ -34,7 +34,7 @@ func mayExpireBy(e *store.Entry, now int64) bool {
 }
 
 func (p *Partition) expiryInDoubt(e *store.Entry, now int64) bool {
-	return p.expiresBetween(e, p.Table.Time(), now) && p.expiresBetween(e, p.settledTime(), now)
+	return p.expiresBetween(e, p.Table.Time(), now) && p.expiresBetween(e, p.SettledTime(), now)
 }
 
 // expiresBetween reports whether e or one of its hash fields expires after from, and no later than to.
@@ -43,8 +43,9 @@ func (p *Partition) expiresBetween(e *store.Entry, from, to int64) bool {
 	return from < to && (isBetween(e.ExpireAt) || isBetween(p.Table.NextFieldExpiry(e, from)))
 }
 
-// settledTime returns a time such that no write with an earlier time can be applied anymore.
-func (p *Partition) settledTime() int64 {
+// SettledTime returns a time such that no write with an earlier time can be applied anymore,
+// except for a transaction that is already prepared.
+func (p *Partition) SettledTime() int64 {
 	sealed := p.sealed.Load()
 	if sealed > p.set.Now() { // the clock has moved back, and writes follow it
 		sealed = 0
@@ -55,7 +56,7 @@ func (p *Partition) settledTime() int64 {
 // SealExpiry ends all doubt about what has expired at now, which must not be in the future. It returns
 // an error if this node does not lead p, or if ctx ends first. The caller must hold no lock.
 func (p *Partition) SealExpiry(ctx context.Context, now int64) error {
-	if p.settledTime() >= now {
+	if p.SettledTime() >= now {
 		return nil
 	}
 	if err := p.AwaitHolds(ctx, now); err != nil {
@@ -79,6 +80,14 @@ func (p *Partition) SealExpiry(ctx context.Context, now int64) error {
 		}
 	}
 	return nil
+}
+
+// AdoptSeal records that the leader has sealed the time at, and that this replica has since passed a
+// read barrier.
+func (p *Partition) AdoptSeal(at int64) {
+	defer p.lockForWrite().Unlock()
+	p.writeFloor = max(p.writeFloor, at) // this replica may become the leader
+	p.sealed.Store(at)
 }
 
 // TrySealExpiry is like SealExpiry, but never waits, and may be called with stripes locked. It succeeds

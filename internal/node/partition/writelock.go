@@ -128,6 +128,8 @@ func (l *WriteLock) Release() (wanted bool) {
 	l.eachLocked(func(p *Partition) {
 		if p.writeLock == l {
 			p.writeLock = nil
+			// The owner may have listed the keys, so the waiting writes must not undo an expiry that it saw.
+			p.writeFloor = max(p.writeFloor, l.set.Now())
 		}
 	})
 	return l.wanted.Load()
