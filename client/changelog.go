@@ -161,7 +161,7 @@ func positionError(cause error) error {
 // same order. It implements changelog.History.
 func (h *historyReader) EndsOf(ctx context.Context, partitions []int) ([]changelog.End, error) {
 	return Gather(ctx, partitions, func(ctx context.Context, number int) (changelog.End, error) {
-		encoded, err := h.fetch(ctx, wire.HistoryEnd, wire.HistoryBody{Partition: uint32(number)})
+		encoded, err := h.pieces(ctx, wire.HistoryEnd, wire.HistoryBody{Partition: uint32(number)}).all()
 		if err != nil {
 			return changelog.End{}, err
 		}
@@ -205,84 +205,40 @@ func (h *historyReader) Newest(ctx context.Context) (changelog.Position, error) 
 // readPage fetches and decodes one page. If h.Lazy is set, it fetches only the first piece, and the
 // rest is fetched as the page is read.
 func (h *historyReader) readPage(ctx context.Context, body wire.HistoryBody) (changelog.Page, error) {
+	pieces := h.pieces(ctx, h.Flags, body)
 	if !h.Lazy {
-		encoded, err := h.fetch(ctx, h.Flags, body)
+		encoded, err := pieces.all()
 		if err != nil {
 			return changelog.Page{}, err
 		}
 		return changelog.DecodePage(encoded)
 	}
-	first, err := h.fetchPiece(ctx, h.Flags, body)
+	first, err := pieces.first()
 	if err != nil {
 		return changelog.Page{}, err
 	}
 	if uint64(len(first.Data)) >= first.Size {
 		return changelog.DecodePage(first.Data)
 	}
-	fetch := func(offset int64) (wire.HistoryPiece, error) {
-		body.Offset = uint64(offset)
-		return h.fetchPiece(ctx, h.Flags, body)
-	}
-	return changelog.DecodePageLazily(&remotePage{fetch: fetch, piece: first.Data}, 0, int64(first.Size))
+	page := &remotePage{pieces: pieces, size: first.Size, piece: first.Data}
+	return changelog.DecodePageLazily(page, 0, int64(first.Size))
 }
 
-// remotePage is an io.ReaderAt for a large page of the change log. It fetches the page on demand
-// and holds only one piece in memory at a time. It is not safe for concurrent use.
-type remotePage struct {
-	fetch func(offset int64) (wire.HistoryPiece, error)
-	piece []byte
-	start int64 // offset of piece within the page
-}
-
-func (p *remotePage) ReadAt(b []byte, offset int64) (n int, err error) {
-	for n < len(b) {
-		at := offset + int64(n)
-		if at < p.start || at >= p.start+int64(len(p.piece)) {
-			next, err := p.fetch(at)
-			if err != nil {
-				return n, err
-			}
-			p.piece = next.Data
-			p.start = at
-		}
-		n += copy(b[n:], p.piece[at-p.start:])
-	}
-	return n, nil
-}
-
-// fetchPiece returns the piece of a reply that starts at body.Offset, and checks that it came from
-// the expected cluster.
-func (h *historyReader) fetchPiece(
-	ctx context.Context, flags uint8, body wire.HistoryBody,
-) (piece wire.HistoryPiece, err error) {
-	reply, err := h.query(ctx, flags, body)
-	if err != nil {
-		return piece, err
-	}
-	if err := piece.Decode(reply); err != nil || len(piece.Data) == 0 {
-		return piece, changeLogError(wire.ProtocolError, "the reply is malformed")
-	}
-	// A position includes only the first ClusterDigits hexadecimal digits of the cluster ID, and
-	// each byte encodes two digits.
-	return piece, h.bindCluster(hex.EncodeToString(piece.Cluster[:changelog.ClusterDigits/2]))
-}
-
-// fetch requests every piece of a reply and returns their concatenation.
-func (h *historyReader) fetch(ctx context.Context, flags uint8, body wire.HistoryBody) (all []byte, err error) {
-	for {
-		piece, err := h.fetchPiece(ctx, flags, body)
+// pieces returns the source of the reply to a HISTORY request. The source checks that each piece
+// came from the expected cluster.
+func (h *historyReader) pieces(ctx context.Context, flags uint8, body wire.HistoryBody) pieceSource {
+	return func(offset uint64) (piece wire.HistoryPiece, err error) {
+		body.Offset = offset
+		reply, err := h.query(ctx, flags, body)
 		if err != nil {
-			return nil, err
+			return piece, err
 		}
-		if all == nil {
-			all = piece.Data
-		} else {
-			all = append(all, piece.Data...)
+		if err := piece.Decode(reply); err != nil {
+			return piece, malformedPiece()
 		}
-		body.Offset = uint64(len(all))
-		if body.Offset >= piece.Size {
-			return all, nil
-		}
+		// A position includes only the first ClusterDigits hexadecimal digits of the cluster ID, and
+		// each byte encodes two digits.
+		return piece, h.bindCluster(hex.EncodeToString(piece.Cluster[:changelog.ClusterDigits/2]))
 	}
 }
 
