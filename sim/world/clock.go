@@ -5,6 +5,8 @@ package world
 import (
 	"cmp"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 )
 
 // clock simulates a machine's wall clock and monotonic clock.
@@ -48,6 +50,10 @@ func (c *clock) wake() {
 	if !c.suspendedAt.IsZero() {
 		c.missed += time.Since(c.suspendedAt)
 		c.suspendedAt = time.Time{}
+	}
+	// After long suspends, a node continues its previous time until a majority confirms the new one.
+	if c.missed.Milliseconds() > monoclock.MaxOffset {
+		c.w.skew.behind = max(c.w.skew.behind, c.missed)
 	}
 }
 
