@@ -20,12 +20,14 @@ import (
 //
 // Each round of a client has a journal, to which its scripts and transactions push numbers, and
 // which is checked like the lists of the pipelines workload. Its reads return the journal's length.
-// Its pops take large elements from a queue, and none of those may be lost or returned twice. At
-// the end, no server may hold any memory for requests.
+// Its pops take large elements from a queue, and none of those may be lost or returned twice. A
+// write to another key follows each pop, and must not become visible before it. At the end, no server
+// may hold any memory for requests.
 type largeReplies struct {
 	w          *World
 	router     *machine // a fake machine that gives redisConn the router's address
 	stopRouter func()
+	observer   *user // watches the pipelines of the other users
 	rounds     []*crowdRound
 }
 
@@ -38,6 +40,9 @@ type crowdRound struct {
 	// mayHavePopped those of pops with an unknown outcome.
 	queued, mayHavePopped int
 	popped                []string
+	// marker is the key that is set after the latest pop. overtaken is the element that was first in the
+	// queue after that key had been seen.
+	marker, overtaken string
 }
 
 // A crowdStep is a series of commands. record receives the reply to the last of them.
@@ -67,6 +72,7 @@ func (l *largeReplies) run(ctx context.Context) {
 	untilChecked, l.stopRouter = context.WithCancel(context.Background())
 	l.router = &machine{address: crowdRouterHost, running: &processRun{ready: true}}
 	go l.w.runRouter(untilChecked, crowdRouterHost)
+	l.observer = l.w.newUser(featureSmallBuffers, 9)
 	l.addPadding(ctx)
 	for i, port := range []string{routerPort, routerPort, routerPort, clientPort, clientPort, clientPort, clusterPort} {
 		u := l.w.newUser(featureSmallBuffers, i).useRedis(port)
@@ -117,7 +123,11 @@ func (l *largeReplies) pipeline(ctx context.Context, u *user) {
 	}
 	deadline := time.Now().Add(crowdTime)
 	c.writeRaw(deadline, commands)
-	time.Sleep(u.upTo(time.Second))
+	time.Sleep(u.upTo(time.Second / 4))
+	if round.marker != "" && c.port != clusterPort {
+		round.observe(ctx, l.observer)
+	}
+	time.Sleep(u.upTo(time.Second * 3 / 4))
 	for _, step := range round.steps {
 		var reply lincheck.Reply
 		for range step.commands {
@@ -223,8 +233,26 @@ func (r *crowdRound) addPop(u *user) {
 		if reply.Outcome == lincheck.Unknown {
 			r.mayHavePopped += popCount
 		}
-		r.popped = append(r.popped, elementsOf(strings.Replace(reply.Got, r.queue(), "", 1))...)
+		elements := elementsOf(strings.Replace(reply.Got, r.queue(), "", 1))
+		if reply.Outcome == lincheck.OK && slices.Contains(elements, r.overtaken) {
+			u.w.fail("%s was set before an earlier pop took %s from %s", r.marker, r.overtaken, r.queue())
+		}
+		r.popped = append(r.popped, elements...)
 	}})
+	r.marker = "after-pop-" + u.value()
+	r.steps = append(r.steps, crowdStep{[][]string{{"set", r.marker, "1"}}, func(lincheck.Reply) {}})
+}
+
+// observe looks at the queue if the write behind the round's last pop is visible.
+func (r *crowdRound) observe(ctx context.Context, u *user) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if seen := u.send(ctx, r.marker, true, "get", r.marker); seen.Outcome != lincheck.OK || seen.Got != "1" {
+		return
+	}
+	if first := u.send(ctx, r.queue(), true, "lindex", r.queue(), "0"); first.Outcome == lincheck.OK {
+		r.overtaken = strings.Join(elementsOf(first.Got), "")
+	}
 }
 
 // elementsOf returns the elements in a reply, without their padding.

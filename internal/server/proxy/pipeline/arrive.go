@@ -129,7 +129,7 @@ func (p *Pipeline) record(q *queue, c *Call, in *Arrival) {
 	p.serial.wrote = p.serial.wrote || !c.skipped
 	if c.scope >= 0 {
 		p.order.written[kind].add(c.scope)
-		if !in.isShortWrite() {
+		if in.shape == longWrite && in.Commands[0].ReturnsData() {
 			p.order.leased.add(c.scope)
 		}
 	}

@@ -27,6 +27,8 @@
 //     in other partitions.
 //  4. A write that would remove a pushed element waits until a client that is blocked on the key has
 //     received it.
+//  5. A write that returns data, such as LPOP, takes effect before all later requests, even in other
+//     partitions, however often it is rejected for the size of its reply.
 //
 // In addition, a write is executed at most once, however often it is retried, and a failure leaves
 // no gap: the requests behind a failed one in its queue are not sent (failures.go). The requests of
@@ -47,9 +49,8 @@
 //   - After either kind of rejection, the call waits for its turn, and then reserves the reported
 //     size in the server's queue for memory. It holds nothing while it waits.
 //   - The call stays at the head of its queue, and the rest of its stream fails for lack of a
-//     predecessor. The connection admits no further request. Calls that have already gone to other
-//     partitions are independent of it, as always, but during a shortage none is sent while a write
-//     could be rejected.
+//     predecessor. The connection admits no further request. If the call is a write, no later one has
+//     gone to another queue (guarantee 5). A read is not ordered with respect to other partitions.
 //   - A rejection describes one attempt. A write that is in doubt keeps its idempotency key, and the
 //     node returns a stored reply whatever the lease. Such a write repeats its attempt every second
 //     while it waits, and a wait that fails leaves its outcome unknown.

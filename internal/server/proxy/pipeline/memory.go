@@ -64,6 +64,10 @@ func (p *Pipeline) leaseOf(c *Call) int {
 	if !c.needsLease() || (c.ToCoordinator && c.MayHaveWritten()) || !p.env.NodesEnforceLeases() {
 		return 0
 	}
+	// Other partitions do not wait for a write such as LTRIM, so it must not be rejected (guarantee 5).
+	if c.scope >= 0 && c.Form == forward.Single && c.mayWrite() && !c.Commands[0].ReturnsData() {
+		return 0
+	}
 	lease := max(p.env.SpareBytes(), budget.Prompt) * len(c.Members)
 	if c.memory.isReserved {
 		// Allow a small overdraft, or a reply that is still growing would be rejected again.

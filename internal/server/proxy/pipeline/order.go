@@ -61,7 +61,7 @@ type order struct {
 	mayWrite  bool
 	unordered int // number of requests in the unordered scope
 	written   [command.PushKinds]writtenPartitions
-	leased    writtenPartitions // writes that may be rejected for the size of their replies
+	leased    writtenPartitions // writes that return data, and so may be rejected for lack of memory
 	// hasRejection is set if the reply to one of the requests has not fit.
 	hasRejection bool
 }
@@ -123,8 +123,8 @@ func (p *Pipeline) mayEnter(in *Arrival, slots *ring.Table) bool {
 		return false
 	case s == unordered && (o.mayWrite || o.unordered == maxUnordered):
 		return false
-	// During a shortage, a rejected write would wait for long, and must not be overtaken meanwhile.
-	case s >= 0 && (o.pushMustWait(in.FirstSpec().Pushes, s) || (o.leased.hasOther(s) && p.env.SpareBytes() == 0)):
+	// A write that returns data may be rejected, and a request in another queue could not be recalled.
+	case s >= 0 && (o.leased.hasOther(s) || o.pushMustWait(in.FirstSpec().Pushes, s)):
 		p.serial.share(serialCommands)
 		return false
 	}

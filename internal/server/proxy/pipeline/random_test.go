@@ -465,7 +465,7 @@ func (s *simulation) checkResults() {
 	}
 }
 
-// checkOrder checks the first three guarantees in the package comment.
+// checkOrder checks guarantees 1, 2, 3 and 5 in the package comment.
 func (s *simulation) checkOrder() {
 	for i, first := range s.executions {
 		for _, second := range s.executions[i+1:] {
@@ -482,7 +482,9 @@ func (s *simulation) mustPrecede(earlier, later *testRequest) bool {
 	b := routeOf(&later.Request, s.slots)
 	push := later.FirstSpec().Pushes
 	followsOtherKind := push != command.NoPush && push != earlier.FirstSpec().Pushes
-	return a.partition == b.partition || a.scope < 0 || b.scope < 0 || followsOtherKind
+	// An attempt that the proxy has given up on may reach its partition at any time.
+	mayBeRejected := earlier.WritesAndReturnsData() && s.outcomes[earlier.number].Status != wire.UnknownOutcome
+	return a.partition == b.partition || a.scope < 0 || b.scope < 0 || followsOtherKind || mayBeRejected
 }
 
 func describe(r *testRequest) string { return fmt.Sprintf("request %d (%s)", r.number, r.text) }

@@ -26,7 +26,8 @@ import (
 // Commands with keys in one partition stay in that partition's queue, so that they do not need the
 // coordinator, whose capacity does not grow with the cluster. They move to the shared queue only for
 // as long as the pipeline contains requests that must be ordered across partitions, which are
-// scripts, transactions, messages, cross-partition commands and pushes that follow other writes.
+// scripts, transactions, messages, cross-partition commands, pushes that follow other writes, and
+// commands that follow a write that returns data.
 //
 // In the following example, the second HSET would have to wait behind an HGETALL that is itself
 // waiting, so the connection becomes serial at that point. Brackets denote bundles.
