@@ -154,16 +154,19 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 }
 
 // An event loop lends its spare output buffers to any connection that has work to do, and a large
-// reply leaves a large spare buffer behind. A connection that has nothing to send must not keep
-// that buffer, because nobody is charged for it.
+// reply leaves a large spare buffer behind. A connection that has nothing to send, or whose short
+// reply waits for the disk, must not keep that buffer, because nobody is charged for it. The reads
+// must succeed however many writes to another key are waiting.
 func TestEventLoop_WaitingConnectionDoesNotKeepALargeBuffer(t *testing.T) {
 	const clients, valueBytes = 100, 100 << 10
-	requests := map[string]string{"blocked": "BLPOP list 0\r\n", "incomplete": "GET"}
+	requests := map[string]string{"blocked": "BLPOP list 0\r\n", "incomplete": "GET", "unsynced": "SET k v\r\n"}
 	for name, request := range requests {
 		t.Run(name, func(t *testing.T) {
-			h := harness.New(t, harness.Options{})
+			disk := harness.NewStallingDisk()
+			h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})
 			listen(h, "loops")
 			dialRESP(h).Want("+OK", "SET", "big", strings.Repeat("x", valueBytes))
+			defer disk.Stall()()
 			reply := make([]byte, len(fmt.Sprintf("$%d\r\n\r\n", valueBytes))+valueBytes)
 			before := memoryInUse()
 			for range clients {

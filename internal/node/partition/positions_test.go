@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"math/rand/v2"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -27,7 +28,7 @@ func TestPositions_EachReadDependsOnTheWriteThatItSees(t *testing.T) {
 	for index := uint64(8); index < 100; index++ {
 		pos := 10 * index
 		isDelete := index%7 == 0
-		p.positions.record(index, pos, entry[isDelete])
+		p.positions.record(index, pos, entry[isDelete], safeUpTo(0))
 		if isDelete {
 			lastDeletePos = pos
 		}
@@ -45,6 +46,34 @@ func TestPositions_EachReadDependsOnTheWriteThatItSees(t *testing.T) {
 		if p.Missing() != lastDeletePos || p.Latest() != pos {
 			t.Fatalf("after entry %d: Missing() = %d, Latest() = %d; want %d, %d",
 				index, p.Missing(), p.Latest(), lastDeletePos, pos)
+		}
+	}
+}
+
+// safeUpTo is a log that is safe up to the given position.
+type safeUpTo uint64
+
+func (s safeUpTo) Safe(pos uint64) bool { return pos <= uint64(s) }
+
+// The log follows the writes at a varying distance. A read must wait for every entry that is not safe,
+// and must not wait for an entry that has been safe for a while, however many newer ones are not.
+func TestPositions_OldEntriesDoNotWaitForASlowLog(t *testing.T) {
+	entry := command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{})
+	for seed := range uint64(20) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		maxLag := 1 + random.Uint64N(100)
+		var p Partition
+		var log safeUpTo // each entry's position equals its index
+		for index := uint64(1); index < 500; index++ {
+			log = max(log, safeUpTo(index-min(index, 1+random.Uint64N(maxLag)/8+maxLag)))
+			p.positions.record(index, index, entry, log)
+			for version := uint64(1); version <= index; version++ {
+				isOld := index-version > 3*(maxLag+recentPositions)
+				if waits := !log.Safe(p.Found(version)); (waits && isOld) || (!waits && !log.Safe(version)) {
+					t.Fatalf("seed %d: Found(%d) = %d after entry %d, with the log safe up to %d",
+						seed, version, p.Found(version), index, log)
+				}
+			}
 		}
 	}
 }
