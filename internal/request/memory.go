@@ -37,15 +37,16 @@ func (o *Options) WithMemory(out *Reply, attempt func() error) error {
 // report an unknown outcome after a timeout.
 func (o *Options) AwaitMemory(lease *budget.Lease, ready func(error)) {
 	short, _ := errors.AsType[budget.Short](lease.Err())
-	cancel := lease.Await(short.Need, func(err error) {
+	limit := budget.MaxWait
+	if o.Native {
+		limit = cmp.Or(o.Timeout/3, time.Second)
+	}
+	lease.Await(short.Need, limit, func(err error) {
 		if err == context.Canceled {
 			err = budget.ErrWaited
 		}
 		ready(err)
 	})
-	if o.Native {
-		time.AfterFunc(min(cmp.Or(o.Timeout/3, time.Second), budget.MaxWait), cancel)
-	}
 }
 
 // repeat implements WithMemory.

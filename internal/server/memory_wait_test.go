@@ -144,3 +144,41 @@ func TestGet_TouchesNoLeaseWhileOthersWait(t *testing.T) {
 		t.Errorf("small GETs have charged %d bytes, want none", held)
 	}
 }
+
+// Together, the commands need several times buffer-limit, and none of them fits at first.
+func TestInput_WaitsForMemory(t *testing.T) {
+	const clients = 12
+	for _, size := range []int{40 << 10, 1 << 20} { // in one read, and in many
+		onDrivers(t, func(t *testing.T, driver string) {
+			h := harness.New(t, smallBuffers())
+			listen(h, driver)
+			var crowd []*resptest.Client
+			for range clients {
+				crowd = append(crowd, dialRESP(h))
+			}
+			other := dialRESP(h)
+			other.Want("+PONG", "PING")
+			buffers := h.Server.Buffers
+			filler := int(buffers.Available())
+			buffers.Add(filler)
+			value := strings.Repeat("x", size)
+			for i, c := range crowd {
+				go c.SendRaw(resptest.Command("APPEND", i, value) + resptest.Command("STRLEN", i))
+			}
+			suite.Eventually(t, "the commands to wait", func() bool { return buffers.Waiting() == clients })
+			if used := buffers.Used(); used > testBufferLimit {
+				t.Errorf("%d bytes are in use during the wait, want at most %d", used, testBufferLimit)
+			}
+			other.Want("+OK", "SET small 1")
+			crowd[0].Close()
+			buffers.Give(filler)
+			for _, c := range crowd[1:] {
+				c.WantNext(size)
+				c.WantNext(size)
+			}
+			suite.Eventually(t, "the memory to be released", func() bool {
+				return buffers.Waiting() == 0 && buffers.Used()-buffers.Pool.Used() < int64(size)
+			})
+		})
+	}
+}

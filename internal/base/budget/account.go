@@ -77,6 +77,13 @@ func (a *Account) TakeFromLeases(n int) bool {
 	return true
 }
 
+// AwaitInput queues for n bytes that Take has refused, on behalf of a request that has not been read
+// yet. It calls ready as Lease.Await does. With a nil error, the bytes have been charged as if by Take.
+// The wait holds back no lease, because the requests whose input is in the way may need one.
+func (a *Account) AwaitInput(n int, ready func(error)) {
+	a.budget.queue.add(&waiter{lease: &Lease{account: a}, need: n, isInput: true, ready: ready}, MaxWait)
+}
+
 // Leased returns the part of Held that belongs to leases.
 func (a *Account) Leased() int64 { return a.leased.Load() }
 

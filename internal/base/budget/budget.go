@@ -118,15 +118,12 @@ func (b *Budget) Excess() int64 { return b.Used() - b.Capacity() }
 // after the limit has been lowered.
 func (b *Budget) Used() int64 { return b.used.Load() }
 
-// Available returns the largest number of bytes that Take would grant now.
+// Available returns the largest number of bytes that Account.Take would grant to a large account now.
 func (b *Budget) Available() int64 { return max(b.unreserved()-b.Used(), 0) }
 
-// Shortfall returns the number of bytes that must be released before Take(n) can succeed. The
+// Shortfall returns the number of bytes that must be released before n more are available. The
 // result is zero or negative if n bytes already fit.
 func (b *Budget) Shortfall(n int) int64 { return b.Used() + int64(n) - b.unreserved() }
-
-// Take charges n bytes if they fit without using the reserve, and reports whether it did so.
-func (b *Budget) Take(n int) bool { return b.takeUpTo(int64(n), b.unreserved()) }
 
 // Add charges n bytes even if that exceeds the limit. Use it for memory that has already been
 // allocated.
@@ -137,7 +134,7 @@ func (b *Budget) Add(n int) {
 	}
 }
 
-// Give releases n bytes previously charged by Take or Add.
+// Give releases n bytes previously charged by Add.
 func (b *Budget) Give(n int) { b.Add(-n) }
 
 // unreserved returns the capacity minus the reserve for small accounts. The reserve is one eighth

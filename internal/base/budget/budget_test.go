@@ -7,23 +7,24 @@ import (
 	"testing"
 )
 
-// A Budget reserves one eighth of its limit for small accounts, so Take must grant exactly 7000 of
-// 8000 bytes.
+// A Budget reserves one eighth of its limit for small accounts, so Take must grant exactly 70 of
+// 80 large requests.
 func TestTake_GrantsExactlyTheUnreservedPartToConcurrentCallers(t *testing.T) {
-	b := New(func() int64 { return 8000 })
+	b := New(func() int64 { return 80 * 2 * Small })
 	var granted atomic.Int64
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
-			for b.Take(10) {
-				granted.Add(10)
+			for a := openAccount(b); a.Take(2 * Small); {
+				granted.Add(2 * Small)
 			}
 		})
 	}
 	wg.Wait()
-	if granted.Load() != 7000 || b.Used() != 7000 || b.Available() != 0 || b.Take(math.MaxInt) {
-		t.Errorf("granted %d bytes, Used() = %d, Available() = %d, want 7000, 7000 and 0, with "+
-			"further Takes failing", granted.Load(), b.Used(), b.Available())
+	const want = 70 * 2 * Small
+	if granted.Load() != want || b.Used() != want || b.Available() != 0 || openAccount(b).Take(math.MaxInt) {
+		t.Errorf("granted %d bytes, Used() = %d, Available() = %d, want %d, the same and 0, with "+
+			"further Takes failing", granted.Load(), b.Used(), b.Available(), want)
 	}
 }
 

@@ -8,7 +8,8 @@
 //
 //   - State that outlives a request, such as a subscription, is charged to the [Pool].
 //   - Input is charged with [Account.Take]. The last eighth of the capacity is kept for accounts
-//     that hold at most [Small] bytes, so that small requests are served on a full node.
+//     that hold at most [Small] bytes, so that small requests are served on a full node. Input
+//     that is still in the socket can wait ([Account.AwaitInput]).
 //   - A request's working memory and its reply are charged to its [Lease].
 //
 // # Leases

@@ -16,7 +16,7 @@ const MaxWait = 30 * time.Second
 
 // These errors end a wait for memory. In both cases, the request was not executed.
 var (
-	// ErrWaited means that the request has waited for MaxWait. It may be sent again.
+	// ErrWaited means that the request has waited too long. It may be sent again.
 	ErrWaited = errors.New("the request was not executed because other requests and unread replies have " +
 		"used up the memory for clients; try again, or raise buffer-limit or the container's memory")
 	// ErrTooLarge means that the request would not fit even if it were the only one.
@@ -68,21 +68,6 @@ func (l *Lease) Used() int { return l.used }
 
 // Spare returns the unused part of the grant, by which l is certain to be able to grow.
 func (l *Lease) Spare() int { return max(l.grant-l.used, 0) }
-
-// Room estimates by how many bytes l could grow now. It does not lock, and promises nothing beyond
-// Spare.
-func (l *Lease) Room() int {
-	q := &l.account.budget.queue
-	if q.length.Load() > 0 {
-		return l.Spare()
-	}
-	u := q.usage()
-	room := min(u.free, u.share(leaseShare)-u.fast-u.unproven)
-	if l.account.loadPace() != paceFast {
-		room = min(room, u.share(unprovenShare)-u.unproven)
-	}
-	return l.Spare() + int(max(room, 0))
-}
 
 // Held returns the number of bytes for which the account is charged.
 func (l *Lease) Held() int { return max(l.used, l.grant) }
@@ -202,6 +187,7 @@ func (l *Lease) Close() {
 
 // Await gives up the grant and queues for a new one of need bytes. The request must have freed its
 // working memory first. Until ready is called, the queue owns l, and the caller must not touch it.
+// The wait ends after limit, or once MaxWait has passed since the request first waited.
 //
 // ready is called exactly once, on the queue's goroutine and without any lock held, and must not
 // block. With a nil error, the memory has already been granted. Otherwise the error is ErrWaited,
@@ -210,11 +196,11 @@ func (l *Lease) Close() {
 //
 // A request that has waited before keeps its place and its deadline. It evidently cannot tell how
 // much it needs, so its grant is at least doubled.
-func (l *Lease) Await(need int, ready func(error)) (cancel func()) {
+func (l *Lease) Await(need int, limit time.Duration, ready func(error)) (cancel func()) {
 	l.Trim()
 	l.need = 0
 	l.admitted = false
-	return l.account.budget.queue.add(&waiter{lease: l, need: max(need, 1), ready: ready})
+	return l.account.budget.queue.add(&waiter{lease: l, need: max(need, 1), ready: ready}, limit)
 }
 
 // Obtain is like Reserve, but waits for the memory if necessary. The amount is an estimate, so it is
@@ -230,7 +216,7 @@ func (l *Lease) Obtain(ctx context.Context, total int) error {
 // Wait is like Await, but blocks until the wait is over or ctx is done.
 func (l *Lease) Wait(ctx context.Context, need int) error {
 	result := make(chan error, 1)
-	cancel := l.Await(need, func(err error) { result <- err })
+	cancel := l.Await(need, MaxWait, func(err error) { result <- err })
 	defer context.AfterFunc(ctx, cancel)()
 	err := <-result
 	if err == context.Canceled && ctx.Err() != nil {

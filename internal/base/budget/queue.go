@@ -31,14 +31,17 @@ type queue struct {
 	serving    bool // whether the goroutine is running
 	stopped    bool
 	barred     barrier // whom the current waiters hold back
+	peak       peak
 }
 
 // A waiter is a lease in the queue.
 type waiter struct {
 	lease    *Lease
-	need     int  // the amount that the request is known to need
-	size     int  // the amount to grant, which may be more
-	onTrial  bool // see mayGoOnTrial
+	need     int           // the amount that the request is known to need
+	size     int           // the amount to grant, which may be more
+	onTrial  bool          // see mayGoOnTrial
+	isInput  bool          // see Account.AwaitInput
+	deadline time.Duration // since queue.created
 	canceled atomic.Bool
 	ready    func(error)
 	result   error
@@ -74,15 +77,17 @@ func (q *queue) take(l *Lease, n int, fits bool) bool {
 }
 
 // add inserts w at the place of its lease, and returns a function that cancels the wait.
-func (q *queue) add(w *waiter) (cancel func()) {
+func (q *queue) add(w *waiter, limit time.Duration) (cancel func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	l := w.lease
+	now := time.Since(q.created)
 	if l.ticket == 0 {
 		q.lastTicket++
 		l.ticket = q.lastTicket
-		l.deadline = time.Since(q.created) + MaxWait
+		l.deadline = now + MaxWait
 	}
+	w.deadline = min(l.deadline, now+limit)
 	w.size = max(w.need, min(2*l.asked, int(q.budget.RequestCapacity()/2)))
 	l.asked = w.size
 	w.onTrial = q.mayGoOnTrial(l.account)
@@ -91,7 +96,9 @@ func (q *queue) add(w *waiter) (cancel func()) {
 	})
 	q.waiters = slices.Insert(q.waiters, at, w)
 	q.length.Add(1)
-	q.barred.add(q.claimOf(l, w.size), q.usage())
+	if !w.isInput {
+		q.barred.add(q.claimOf(l, w.size), q.usage())
+	}
 	if !q.serving {
 		q.serving = true
 		go q.serve()
@@ -130,7 +137,13 @@ func (q *queue) pass(now time.Duration) (finished []*waiter, deadline time.Durat
 	defer q.mu.Unlock()
 	q.barred = barrier{}
 	u := q.usage()
-	largest := q.budget.MaxLease()
+	largest := q.maxLease(now, u)
+	var heldForInput int64
+	for _, w := range q.waiters {
+		if w.isInput {
+			heldForInput += w.lease.account.Held() - w.lease.account.Leased()
+		}
+	}
 	q.waiters = slices.DeleteFunc(q.waiters, func(w *waiter) bool {
 		l := w.lease
 		c := q.claimOf(l, w.size)
@@ -140,27 +153,31 @@ func (q *queue) pass(now time.Duration) (finished []*waiter, deadline time.Durat
 			w.result = context.Canceled
 		case int64(w.need) > largest:
 			w.result = ErrTooLarge
-		case q.take(l, w.size, (!q.barred.stops(c) && c.fits(u)) || c.breaksDeadlock(l, u)):
+		case w.isInput && q.takeInput(w, heldForInput):
+			u = q.usage()
+		case !w.isInput && q.take(l, w.size, (!q.barred.stops(c) && c.fits(u)) || c.breaksDeadlock(l, u)):
 			l.grant = l.used + w.size
 			u = q.usage()
-		case now >= l.deadline:
+		case now < w.deadline:
+			if !w.isInput {
+				q.barred.add(c, u)
+			}
+			deadline = min(cmp.Or(deadline, w.deadline), w.deadline)
+			return false
+		case w.isInput || now < l.deadline: // the request may still be tried again
+			w.result = ErrWaited
+		default:
 			w.result = ErrWaited
 			q.budget.Rejections.Add(1)
 			if c.pace == paceUnknown {
 				l.account.setPace(paceSlow) // it must not return as a newcomer, ahead of the others
 			}
-		default:
-			q.barred.add(c, u)
-			return false
 		}
 		finished = append(finished, w)
 		return true
 	})
 	q.length.Store(int64(len(q.waiters)))
 	q.serving = len(q.waiters) > 0
-	if q.serving {
-		deadline = q.waiters[0].lease.deadline
-	}
 	return finished, deadline
 }
 
@@ -176,8 +193,12 @@ func (b *Budget) Leased() (bytes int64) {
 }
 
 // CapacityChanged makes the queue reconsider the waiting requests. The budget notices when memory
-// is released, but not when its limit or the process's free memory changes.
-func (b *Budget) CapacityChanged() { b.queue.wake() }
+// is released, but not when its limit or the process's free memory changes. It should be called
+// about once a second.
+func (b *Budget) CapacityChanged() {
+	b.MaxLease() // records the amount
+	b.queue.wake()
+}
 
 // Stop cancels all current and future waits. It is called when the server shuts down.
 func (b *Budget) Stop() {

@@ -96,7 +96,7 @@ func (m *model) grow(c *testConn, r *testRequest) {
 		m.arrivals++
 		r.arrival = m.arrivals
 	}
-	r.cancel = r.lease.Await(need, func(err error) { m.results <- func() { m.woken(c, r, need, err) } })
+	r.cancel = r.lease.Await(need, MaxWait, func(err error) { m.results <- func() { m.woken(c, r, need, err) } })
 }
 
 func (m *model) woken(c *testConn, r *testRequest, need int, err error) {
@@ -288,7 +288,7 @@ func TestQueue_SlowReadersLeaveMemoryForFastNewAndDiagnosticRequests(t *testing.
 		slow := openAccount(b)
 		slow.SetFast(false)
 		waiting := slow.Lease()
-		waiting.Await(1<<20, func(error) {})
+		waiting.Await(1<<20, MaxWait, func(error) {})
 		start := time.Now()
 		newcomer := openAccount(b).Lease()
 		if err := newcomer.Obtain(t.Context(), 2<<20); err != nil || time.Since(start) > 0 {
@@ -334,7 +334,7 @@ func TestQueue_EndsEveryWait(t *testing.T) {
 			start := time.Now()
 			result := make(chan error, 1)
 			l := openAccount(b).Lease()
-			l.Await(2<<20, func(err error) { result <- err })
+			l.Await(2<<20, MaxWait, func(err error) { result <- err })
 			synctest.Wait()
 			mu.Lock()
 			test.event(b, &limit)
@@ -346,4 +346,60 @@ func TestQueue_EndsEveryWait(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Garbage and stored replies reduce the free memory for a moment. Only a lasting reduction may make a
+// request too large.
+func TestQueue_PassingShortageDoesNotMakeARequestTooLarge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const need, other = testLimit / 4 * 3, testLimit / 4
+		b := newTestBudget()
+		lease := openAccount(b).Lease()
+		b.CapacityChanged()
+		b.Add(other)
+		time.AfterFunc(5*time.Second, func() { b.Give(other) })
+		if err := lease.Wait(t.Context(), need); err != nil {
+			t.Errorf("during a passing shortage, Wait = %v, want nil", err)
+		}
+		lease.Close()
+		b.Add(other)
+		time.Sleep(2 * peakPeriod)
+		if err := lease.Wait(t.Context(), need); err != ErrTooLarge {
+			t.Errorf("during a lasting shortage, Wait = %v, want ErrTooLarge", err)
+		}
+	})
+}
+
+// The beginnings of the waiting requests have filled the budget. They must be served anyway, but not
+// all together.
+func TestQueue_WaitingInputDoesNotWaitForItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const clients, need = 14, testLimit / 3
+		b := newTestBudget()
+		granted := make(chan *Account, clients)
+		var accounts []*Account
+		for range clients {
+			a := openAccount(b)
+			a.Add(testLimit / 16)
+			accounts = append(accounts, a)
+		}
+		for _, a := range accounts {
+			a.AwaitInput(need, func(err error) {
+				if err != nil {
+					t.Errorf("the wait ended with %v, want the memory", err)
+				}
+				granted <- a
+			})
+		}
+		for range clients {
+			synctest.Wait()
+			if used := b.Used(); used > testLimit+need {
+				t.Errorf("%d bytes are in use, want an overdraft of at most one request", used)
+			}
+			(<-granted).Close()
+		}
+		if used := b.Used(); used != 0 {
+			t.Errorf("%d bytes are still in use, want 0", used)
+		}
+	})
 }

@@ -1,5 +1,7 @@
 package budget
 
+import "time"
+
 // This file contains the rules by which the queue divides memory among leases. All shares are
 // fractions of Budget.RequestCapacity, which this file calls the capacity.
 
@@ -19,6 +21,8 @@ const (
 	leaseShare = 12
 	// inputShare is what input and caches may hold, however much the leases hold.
 	inputShare = 6
+	// stuckInputShare is the use, including caches, below which waiting input may overdraw.
+	stuckInputShare = 4
 	// unprovenShare is what the clients that are not known to be fast may hold together.
 	unprovenShare = 6
 	// trialShare replaces unprovenShare for a request that is on trial.
@@ -94,6 +98,23 @@ func (c claim) breaksDeadlock(l *Lease, u usage) bool {
 	return moving <= u.share(idleShare)
 }
 
+// takeInput charges the input for which w is waiting, if it fits. Waiters hold the beginnings of their
+// requests, and would wait for each other if those had filled the budget. Their memory is therefore
+// ignored while little else is in use.
+func (q *queue) takeInput(w *waiter, heldByWaiters int64) bool {
+	b := q.budget
+	a := w.lease.account
+	if a.Take(w.need) || a.TakeFromLeases(w.need) {
+		return true
+	}
+	moving := b.Used() - b.Pool.Used() - heldByWaiters
+	if moving > q.usage().share(stuckInputShare) || b.Shortfall(w.need) > heldByWaiters {
+		return false
+	}
+	a.Add(w.need)
+	return true
+}
+
 // mayGoOnTrial reports whether a request that joins the queue now may overtake the requests of other
 // unproven clients. While slow readers occupy their share, a new client could otherwise never show
 // that it is fast.
@@ -129,9 +150,33 @@ func (q *queue) reserveSize() int64 { return min(8<<20, q.budget.MinCapacity()/4
 // Contested returns the number of leased bytes that may stand in the way of a waiting request.
 func (b *Budget) Contested() int64 { return b.Leased() - b.queue.usage().share(idleShare) }
 
-// MaxLease returns the largest amount for which a request may wait: what would be free without any
-// leases, but at least half of the memory for requests. Below that half, a lack of memory may pass.
+// MaxLease returns the largest amount for which a request may wait: the most that has recently been
+// free apart from leases, but at least half of the memory for requests. One moment would be a poor
+// guide, because garbage, input and stored replies come and go.
 func (b *Budget) MaxLease() int64 {
-	u := b.queue.usage()
-	return max(u.free+u.fast+u.unproven, max(u.capacity, min(b.Base(), b.Limit()))/2)
+	q := &b.queue
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.maxLease(time.Since(q.created), q.usage())
 }
+
+// peakPeriod is the period over which maxLease takes the maximum. It uses the current period and the
+// previous one, which together are shorter than MaxWait.
+const peakPeriod = MaxWait / 3
+
+// maxLease implements MaxLease, and records the current amount for later calls.
+func (q *queue) maxLease(now time.Duration, u usage) int64 {
+	limit := q.budget.Limit()
+	if period := int64(now / peakPeriod); period != q.peak.period || limit != q.peak.limit {
+		next := peak{period: period, limit: limit}
+		if period == q.peak.period+1 && limit == q.peak.limit {
+			next.previous = q.peak.current
+		}
+		q.peak = next
+	}
+	q.peak.current = max(q.peak.current, u.free+u.fast+u.unproven, max(u.capacity, min(q.budget.Base(), limit))/2)
+	return max(q.peak.current, q.peak.previous)
+}
+
+// A peak holds the results of maxLease in the last two periods, during which the limit was unchanged.
+type peak struct{ period, limit, current, previous int64 }

@@ -29,9 +29,8 @@ type call struct {
 	body []byte // memory for req.Body if that is not the call's own encoding
 	attemptResult
 	local localAttempt
-	// expiresAt is a native client's deadline, if it has one. waitTimer ends AwaitMemory early.
+	// expiresAt is a native client's deadline, if it has one.
 	expiresAt time.Time
-	waitTimer *time.Timer
 	// whole is set if the call is one part of a divided call, and parts if it is the whole (divide.go).
 	whole     *call
 	parts     *parts

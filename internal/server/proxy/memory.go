@@ -1,9 +1,6 @@
 package proxy
 
 import (
-	"context"
-	"time"
-
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -120,26 +117,18 @@ func (f *call) awaitMemory() {
 	if !f.expiresAt.IsZero() && f.expiresAt.Before(until) {
 		until = f.expiresAt
 	}
-	cancel := lease.Await(f.Need, func(err error) {
+	lease.Await(f.Need, until.Sub(c.now), func(err error) {
 		// A client that has left would never receive what its write removes.
-		hasLeft := !f.ReadOnly && c.client.State().HungUp.Load()
-		if (err == nil && hasLeft) || (err == context.Canceled && !time.Now().Before(until)) {
+		if err == nil && !f.ReadOnly && c.client.State().HungUp.Load() {
 			err = budget.ErrWaited
 		}
 		f.err = err
 		c.post(f)
 	})
-	if wait := until.Sub(c.now); wait < budget.MaxWait { // otherwise the queue ends the wait
-		f.waitTimer = time.AfterFunc(wait, cancel)
-	}
 }
 
 // endWait reports the end of AwaitMemory.
 func (f *call) endWait() {
-	if f.waitTimer != nil {
-		f.waitTimer.Stop()
-		f.waitTimer = nil
-	}
 	if f.err != nil {
 		f.setResult()
 		f.lease().Close()

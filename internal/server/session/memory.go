@@ -20,6 +20,7 @@ type Memory struct {
 	waiting int // requests that are waiting for their replies
 	buffers int // the session's own buffers, as of the last call to Needed
 	Charged int // amount charged to the account for the above and the transaction
+	next    inputReservation
 
 	lease  budget.Lease // of the request that is being executed
 	retry  *Retry       // nil unless a request is going to be repeated
@@ -103,14 +104,19 @@ func (m *Memory) Covers(transaction int) bool {
 
 // Charge ensures that the account covers the session's current memory plus more bytes. It returns
 // an error if the budget is exhausted.
-func (m *Memory) Charge(more int) error {
+func (m *Memory) Charge(more int) error { return m.charge(more, (*Reclaimer).Take) }
+
+// tryCharge is like Charge, but a failure does not count as a rejected request.
+func (m *Memory) tryCharge(more int) error { return m.charge(more, (*Reclaimer).tryTake) }
+
+func (m *Memory) charge(more int, take func(*Reclaimer, *budget.Account, int) error) error {
 	s := m.session
 	missing := m.Needed() + more - m.Charged
 	if missing <= 0 {
 		return nil
 	}
 	missing = roundToStep(missing)
-	if err := s.Shared.Reclaimer.Take(&s.Account, missing); err != nil {
+	if err := take(&s.Shared.Reclaimer, &s.Account, missing); err != nil {
 		return err
 	}
 	m.Charged += missing
@@ -131,7 +137,7 @@ func roundToStep(n int) int { return (n + chargeStep - 1) / chargeStep * chargeS
 
 // Recount brings the account up to date after a batch of requests or replies.
 func (m *Memory) Recount() {
-	need := m.Needed()
+	need := max(m.Needed(), m.next.total)
 	if need <= 0 && m.Charged == 0 {
 		return
 	}

@@ -44,11 +44,20 @@ func (r *Reclaimer) reclaimBorrowed() {
 	}
 }
 
-// Take charges n bytes of input to account. Input cannot wait, so if the budget is exhausted, Take
-// evicts a connection that holds more than twice as much as account would. For example, a connection
-// that needs 1 MiB in total can evict one that holds 3 MiB, but not one that holds 2 MiB. Without
-// eviction, a single client could monopolize the budget.
+// Take charges n bytes of input to account. If the budget is exhausted, it evicts a connection that
+// holds more than twice as much as account would. For example, a connection that needs 1 MiB in total
+// can evict one that holds 3 MiB, but not one that holds 2 MiB. Without eviction, a single client
+// could monopolize the budget. The error is budget.ErrWaited if the bytes may fit later.
 func (r *Reclaimer) Take(account *budget.Account, n int) error {
+	err := r.tryTake(account, n)
+	if err == budget.ErrWaited {
+		r.process.Buffers.Rejections.Add(1)
+	}
+	return err
+}
+
+// tryTake is like Take, but a failure does not count as a rejected request.
+func (r *Reclaimer) tryTake(account *budget.Account, n int) error {
 	b := r.process.Buffers
 	if b.Low(n) {
 		buffers.Trim(0)
@@ -65,10 +74,9 @@ func (r *Reclaimer) Take(account *budget.Account, n int) error {
 		return nil
 	case account.Take(n): // an earlier eviction completed during the scan
 		return nil
-	case !freed && newTotal > max(b.Base(), b.RequestCapacity())/2 && !freeingSoon:
+	case !freed && !freeingSoon && newTotal > max(b.Base()/2, b.RequestCapacity()/2, b.MaxLease()/8*7):
 		return budget.ErrTooLarge // a retry is unlikely to succeed
 	}
-	b.Rejections.Add(1)
 	return budget.ErrWaited
 }
 

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"context"
 	"sync/atomic"
 	"time"
 
@@ -39,19 +38,13 @@ func (r *Retry) Await(limit time.Duration, wake func()) {
 	if !r.state.CompareAndSwap(retryIdle, retryWaits) {
 		return
 	}
-	ctx, release := context.WithTimeout(context.Background(), limit)
-	r.cancel = r.lease.Await(r.need, func(err error) {
+	r.cancel = r.lease.Await(r.need, limit, func(err error) {
 		r.err = err
-		if err == context.Canceled && ctx.Err() != nil {
-			r.err = budget.ErrWaited
-		}
-		release()
 		if !r.state.CompareAndSwap(retryWaits, retryIdle) {
 			r.lease.Close()
 		}
 		wake()
 	})
-	context.AfterFunc(ctx, r.cancel)
 }
 
 // Abandon releases the memory of a request that is not going to be repeated after all. r may be nil.
@@ -119,7 +112,7 @@ func (m *Memory) WhenRetryable(wake func()) {
 		time.AfterFunc(RetryDelay, wake)
 		return
 	}
-	m.retry.Await(2*budget.MaxWait, wake) // the queue's own deadline comes first
+	m.retry.Await(budget.MaxWait, wake)
 }
 
 // IsWaiting reports whether a request is in the queue for memory.
