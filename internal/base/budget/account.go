@@ -42,7 +42,8 @@ func (a *Account) take(n int, useReserve bool) bool {
 		// The capacity may have shrunk below the bytes already in use. Allow up to half of the
 		// process's headroom (the memory that stored data may not use) on top of it, so that small
 		// requests still succeed.
-		limit = min(a.budget.Limit(), a.budget.Capacity()+a.budget.process.Headroom()/2)
+		capacity := a.budget.Capacity()
+		limit = max(capacity, min(a.budget.Limit(), capacity+a.budget.process.Headroom()/2))
 	}
 	if a.closed.Load() || !a.budget.takeUpTo(int64(n), limit) {
 		return false

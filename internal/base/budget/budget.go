@@ -85,11 +85,15 @@ func (b *Budget) Within(process Process, base func() int64) (unregister func()) 
 func (b *Budget) Base() int64 { return min(b.base(), b.process.MaxData()) }
 
 // Capacity returns the effective limit: the configured limit, reduced to the memory that the
-// process can currently spare. That reduction always leaves some memory for requests, however much
-// the Pool holds.
+// process can currently spare. It always leaves some memory for requests, however much the Pool
+// holds. It can therefore exceed the limit, if that has been lowered or is too small for the
+// connections that a server always accepts.
 func (b *Budget) Capacity() int64 {
-	minCapacity := b.Pool.Used() + b.process.MinBufferCapacity()
-	return min(b.limit(), max(b.process.BufferCapacity(b.base()), minCapacity))
+	limit := b.limit()
+	pool := b.Pool.Used()
+	least := b.process.MinBufferCapacity()
+	capacity := min(limit, max(b.process.BufferCapacity(b.base()), pool+least))
+	return max(capacity, pool+min(least, limit/4))
 }
 
 // MinCapacity returns the capacity that remains even when the process has no free memory.

@@ -403,3 +403,21 @@ func TestQueue_WaitingInputDoesNotWaitForItself(t *testing.T) {
 		}
 	})
 }
+
+// Connections can overdraw the Pool. A request must then run or fail, and not wait in vain.
+func TestQueue_ServesRequestsWhenThePoolHasTakenEverything(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newTestBudget()
+		b.Pool.Add(testLimit)
+		for need, want := range map[int]error{testLimit / 8: nil, testLimit / 3: ErrTooLarge} {
+			lease := openAccount(b).Lease()
+			if err := lease.Wait(t.Context(), need); err != want {
+				t.Errorf("Wait(%d) = %v, want %v", need, err, want)
+			}
+			lease.Close()
+		}
+		if !openAccount(b).Take(Small) {
+			t.Error("a small request's input was rejected")
+		}
+	})
+}

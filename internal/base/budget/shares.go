@@ -174,7 +174,8 @@ func (q *queue) maxLease(now time.Duration, u usage) int64 {
 		}
 		q.peak = next
 	}
-	q.peak.current = max(q.peak.current, u.free+u.fast+u.unproven, max(u.capacity, min(q.budget.Base(), limit))/2)
+	usual := max(u.capacity, min(q.budget.Base(), limit-q.budget.Pool.Used()))
+	q.peak.current = max(q.peak.current, u.free+u.fast+u.unproven, usual/2)
 	return max(q.peak.current, q.peak.previous)
 }
 

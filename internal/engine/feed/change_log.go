@@ -59,9 +59,7 @@ func (s *Feeds) History(q *request.Query, client request.Client) (run func(*requ
 	}
 	return func(out *request.Reply) (err error) {
 		h.lease = out.Lease
-		if !h.lease.Grow(feedRequestBytes) {
-			return h.lease.Err()
-		}
+		defer chargeWait(out)()
 		out.W.Buf, err = h.reply()
 		out.Pooled = true
 		out.Waited = true
