@@ -43,6 +43,11 @@ func TestEval_PartiallyCopiedStringsMatchASingleNode(t *testing.T) {
 		func() string { return "'GETRANGE', k, -700, -1" },
 		func() string { return fmt.Sprintf("'BITCOUNT', k, %d, %d, 'BIT'", 8*offset()+3, 8*offset()+5) },
 		func() string { return fmt.Sprintf("'BITPOS', k, %d, %d, -1, 'BIT'", rng.IntN(2), 8*offset()-1) },
+		func() string {
+			operation := []string{"AND", "OR", "XOR", "ONE", "DIFF"}[rng.IntN(5)]
+			return fmt.Sprintf("'BITOP', '%s', k .. 2, k .. 2, k, k .. 2", operation)
+		},
+		func() string { return "'BITOP', 'NOT', k .. 2, k" },
 		func() string { return "'APPEND', k, 'tail'" },
 		func() string { return "'STRLEN', k" },
 		func() string { return "'EXPIRE', k, 100" },

@@ -27,7 +27,12 @@ type deployment struct {
 // These variables must not be modified.
 var (
 	follower    = deployment{"a follower", setup{fsync: "always", replicas: 2, partitions: 4}, atFollower}
-	deployments = []deployment{{"one node", setup{fsync: "always"}, atLeader}, follower}
+	deployments = []deployment{
+		{"one node", setup{fsync: "always"}, atLeader},
+		follower,
+		// A new cluster has one partition, so it executes most transactions while it applies them.
+		{"a follower of one partition", setup{fsync: "always", replicas: 2, partitions: 1}, atFollower},
+	}
 )
 
 // check is one attempt to run a request on VegaDB.

@@ -151,8 +151,24 @@ func (b *jobBatch) endBulk() {
 }
 
 // BulkWait returns how much longer than usual a proxy should wait for this node. It returns 0
-// unless a bulk job or a large commit may be delaying other requests.
+// unless a bulk job, a large commit or a slow log entry may be delaying requests.
 func (e *Runner) BulkWait() time.Duration {
+	if wait := e.bulkJobWait(); wait > 0 {
+		return wait
+	}
+	// An entry cannot be aborted, so a timeout would only hide its outcome. One that has outlasted
+	// bulk-timeout may never end, however.
+	limit := e.Live.Current().BulkTimeout
+	for _, p := range e.Present() {
+		if ran := p.Raft().ApplyingFor(); ran >= minBulkTime && ran < limit {
+			return limit
+		}
+	}
+	return 0
+}
+
+// bulkJobWait is the part of BulkWait that concerns jobs, and is cheap enough to call for every command.
+func (e *Runner) bulkJobWait() time.Duration {
 	committing := time.Now().UnixNano() < e.largeCommitEnds.Load()
 	if !committing && e.bulkJobs.Load() == 0 && !e.reservations.HasExtraTime() {
 		return 0
@@ -182,7 +198,7 @@ func (b *jobBatch) waiveDeadline() {
 	}
 	arrived := j.deadline.Add(-j.runTime())
 	waited := b.runner.bulkEnded.Load() > arrived.UnixNano() || (j.waitsFor != nil && j.waitsFor.Extra > 0)
-	if waited || b.runner.BulkWait() > 0 {
+	if waited || b.runner.bulkJobWait() > 0 {
 		j.deadline = time.Time{}
 		j.timeLimit = j.runTime()
 	}

@@ -202,7 +202,7 @@ func (b *jobBatch) expectsExpiry(d time.Duration) bool {
 // nextLead returns the lead for the next attempt. It does not schedule a job beyond its deadline.
 func (b *jobBatch) nextLead() time.Duration {
 	j := b.taken[0]
-	if j.lead > 0 && !j.deadline.IsZero() && b.runner.BulkWait() == 0 {
+	if j.lead > 0 && !j.deadline.IsZero() && b.runner.bulkJobWait() == 0 {
 		return max(min(j.lead, time.Until(j.deadline)), 0)
 	}
 	return j.lead

@@ -94,6 +94,31 @@ func (f *fixture) next() string {
 // which gives the test a chance to cause a conflict.
 const double = `local n = 2 * redis.call('GET', KEYS[1]); redis.call('PING'); redis.call('SET', KEYS[1], n); return n`
 
+func TestBulkWait_CoversASlowEntryForABoundedTime(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f *fixture) {
+		if f.Clustered {
+			t.Skip("the Raft loop's own entries would end the simulated one")
+		}
+		limit := f.Live.Current().BulkTimeout
+		wantAfter := func(d, want time.Duration) {
+			t.Helper()
+			time.Sleep(d) // simulated time
+			if got := f.BulkWait(); got != want {
+				t.Errorf("BulkWait() = %v after another %v, want %v", got, d, want)
+			}
+		}
+		state := f.Partitions[0].Raft()
+		state.BeginApply(1, true)
+		wantAfter(minBulkTime/2, 0)
+		wantAfter(minBulkTime, limit)
+		state.EndApply(state.LogTime())
+		wantAfter(0, 0)
+		state.BeginApply(1, true)
+		wantAfter(limit, 0)
+		state.EndApply(state.LogTime())
+	})
+}
+
 func TestJob_RunsAgainAfterAConflict(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f *fixture) {
 		enginetest.Write(t, f.Dataset, "SET k 1")
