@@ -24,6 +24,12 @@ type EntryPacker struct {
 	config  PackerConfig
 	applier *command.Applier // used to extract the keys of proposals
 	logTime int64            // of the latest entry that is in the log or about to be appended
+
+	// A pipeline is a sequence of writes from one client. It is either a stream (see StreamWaiter)
+	// or a chain of writes in which each one names its predecessor. These maps are empty between calls
+	// to countMembers, and are kept only to avoid allocating them for every batch.
+	pipelineOfKey   map[uint64]any
+	pipelineOfWrite map[sessionWrite]any
 }
 
 // PackerConfig configures an EntryPacker. The meta group, which stores the cluster's metadata
@@ -72,7 +78,10 @@ func (CommandTimestamps) Replace(entry []byte, timestamp int64) {
 
 // NewPacker returns a packer for one group.
 func NewPacker(c PackerConfig) *EntryPacker {
-	return &EntryPacker{config: c, applier: command.NewApplier(c.Commands)}
+	return &EntryPacker{
+		config: c, applier: command.NewApplier(c.Commands),
+		pipelineOfKey: map[uint64]any{}, pipelineOfWrite: map[sessionWrite]any{},
+	}
 }
 
 // Restored reloads the log time after the group's state has been replaced.

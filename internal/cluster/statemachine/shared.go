@@ -56,10 +56,9 @@ func (k *EntryPacker) share(queue []raftgroup.Proposal) (shared []raftgroup.Prop
 // countMembers returns the number of proposals at the front of the queue that can share an entry.
 func (k *EntryPacker) countMembers(queue []raftgroup.Proposal) int {
 	queue = queue[:min(len(queue), maxMembers)]
-	// A pipeline is a sequence of writes from one client. It is either a stream (see StreamWaiter)
-	// or a chain of writes in which each one names its predecessor.
-	pipelineOfKey := map[uint64]any{}
-	pipelineOfWrite := map[sessionWrite]any{}
+	pipelineOfKey, pipelineOfWrite := k.pipelineOfKey, k.pipelineOfWrite
+	defer clear(pipelineOfKey)
+	defer clear(pipelineOfWrite)
 	size := 0
 	slow := 0
 	for n, p := range queue {

@@ -90,6 +90,9 @@ func (c *ClientBudget) freeForLarge(bufferLimit int64, oldest bool) int64 {
 
 // full reports whether the node has run out of memory for large replies.
 func (c *ClientBudget) full() bool {
+	if c.bytes[statemachine.KeptLarge].Load() == 0 { // usual, and cheaper than computing the limit
+		return false
+	}
 	b := c.buffers.Load()
 	return b != nil && c.freeForLarge(b.Base(), true) <= 0
 }
