@@ -48,12 +48,12 @@ type Log interface {
 // and reorder frames. Its methods must not block, and they return false if the frame was dropped.
 // *transport.Transport implements this interface.
 type Transport interface {
-	// SendParts copies the parts and sends them as one frame.
-	SendParts(to ring.NodeID, parts ...[]byte) bool
-	// SendUrgent is like SendParts, but for a small frame that should not queue behind other
+	// SendBatch sends the parts as one frame. It does not retain them.
+	SendBatch(to ring.NodeID, parts ...[]byte) bool
+	// SendUrgent is like SendBatch, but for a small frame that should not queue behind other
 	// frames, such as a heartbeat.
 	SendUrgent(to ring.NodeID, parts ...[]byte) bool
-	// SendLarge is like SendParts, but for a frame that contains a large entry. data is immutable,
+	// SendLarge is like SendBatch, but for a frame that contains a large entry. data is immutable,
 	// so it does not have to be copied.
 	SendLarge(to ring.NodeID, head []byte, data ...[]byte) bool
 }

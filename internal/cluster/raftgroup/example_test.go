@@ -20,16 +20,16 @@ type link struct {
 	running *sync.Map // maps each node ID to its *raftgroup.Member
 }
 
-func (l link) SendParts(to ring.NodeID, parts ...[]byte) bool {
+func (l link) SendBatch(to ring.NodeID, parts ...[]byte) bool {
 	m, ok := l.running.Load(to)
 	if ok {
 		go m.(*raftgroup.Member).Receive(l.from, slices.Concat(parts...))
 	}
 	return ok
 }
-func (l link) SendUrgent(to ring.NodeID, parts ...[]byte) bool { return l.SendParts(to, parts...) }
+func (l link) SendUrgent(to ring.NodeID, parts ...[]byte) bool { return l.SendBatch(to, parts...) }
 func (l link) SendLarge(to ring.NodeID, head []byte, data ...[]byte) bool {
-	return l.SendParts(to, append([][]byte{head}, data...)...)
+	return l.SendBatch(to, append([][]byte{head}, data...)...)
 }
 
 // mapNode is one node's replica of the map.

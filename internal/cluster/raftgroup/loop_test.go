@@ -80,11 +80,11 @@ func (w *fakeEnv) NoSpace(_ uint32, doesNotFit bool) error {
 func (w *fakeEnv) Full(full, _ bool, _ int64) { w.record("full %v", full) }
 func (w *fakeEnv) Stalled(stalled bool)       { w.record("stalled %v", stalled) }
 func (w *fakeEnv) Maintain()                  { w.record("maintain") }
-func (w *fakeEnv) SendParts(to ring.NodeID, _ ...[]byte) bool {
+func (w *fakeEnv) SendBatch(to ring.NodeID, _ ...[]byte) bool {
 	w.record("send %d", to[0])
 	return true
 }
-func (w *fakeEnv) SendUrgent(to ring.NodeID, _ ...[]byte) bool { return w.SendParts(to) }
+func (w *fakeEnv) SendUrgent(to ring.NodeID, _ ...[]byte) bool { return w.SendBatch(to) }
 func (w *fakeEnv) SendLarge(to ring.NodeID, _ []byte, _ ...[]byte) bool {
 	w.record("send %d", to[0])
 	return true

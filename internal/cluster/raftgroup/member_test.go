@@ -29,11 +29,11 @@ type counter struct {
 	count    int
 }
 
-func (c *counter) SendUrgent(to ring.NodeID, parts ...[]byte) bool { return c.SendParts(to, parts...) }
+func (c *counter) SendUrgent(to ring.NodeID, parts ...[]byte) bool { return c.SendBatch(to, parts...) }
 func (c *counter) SendLarge(to ring.NodeID, head []byte, data ...[]byte) bool {
-	return c.SendParts(to, append([][]byte{head}, data...)...)
+	return c.SendBatch(to, append([][]byte{head}, data...)...)
 }
-func (c *counter) SendParts(to ring.NodeID, parts ...[]byte) bool {
+func (c *counter) SendBatch(to ring.NodeID, parts ...[]byte) bool {
 	peer, ok := c.peers.Load(to)
 	if ok && !c.isolated.Load() && !peer.(*counter).isolated.Load() {
 		frame := slices.Concat(parts...)

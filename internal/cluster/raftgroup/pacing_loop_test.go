@@ -23,12 +23,12 @@ type delayedFrame struct {
 	arrival time.Time
 }
 
-func (l delayedLink) SendParts(to ring.NodeID, parts ...[]byte) bool {
+func (l delayedLink) SendBatch(to ring.NodeID, parts ...[]byte) bool {
 	l.frames <- delayedFrame{to, slices.Concat(parts...), time.Now().Add(100 * time.Microsecond)}
 	return true
 }
 func (l delayedLink) SendUrgent(to ring.NodeID, parts ...[]byte) bool {
-	return l.SendParts(to, parts...)
+	return l.SendBatch(to, parts...)
 }
 func (l delayedLink) SendLarge(ring.NodeID, []byte, ...[]byte) bool { return false }
 

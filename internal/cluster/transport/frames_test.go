@@ -6,9 +6,11 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -67,6 +69,39 @@ func TestFrames_ArriveIntactAndInOrder(t *testing.T) {
 		t.Errorf("sender stats = %+v, receiver stats = %+v; want a live connection, an empty queue and all "+
 			"frames received", s, r)
 	}
+}
+
+// Small batches bypass the queue. They must not overtake a queued frame, or a frame that filled the
+// socket buffer while the receiver was paused.
+func TestFrames_BatchesArriveInOrderWhetherQueuedOrNot(t *testing.T) {
+	b := newAddrBook()
+	a := startNode(t, b, 1)
+	z := startNode(t, b, 2)
+	sendUntilReceived(t, a, z, "first")
+	const frames = 1000
+	resume := make(chan struct{})
+	var next atomic.Uint64
+	z.frames(func(_ ring.NodeID, frame []byte) {
+		if string(frame) == "first" {
+			return
+		}
+		<-resume
+		if got, want := binary.LittleEndian.Uint64(frame), next.Add(1)-1; got != want {
+			t.Errorf("received frame %d, want frame %d", got, want)
+		}
+	})
+	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
+	filler := make([]byte, directBytes+directBytes/16) // some frames are too large to bypass the queue
+	for i := range uint64(frames) {
+		if i == frames/2 {
+			close(resume)
+		}
+		header := binary.LittleEndian.AppendUint64(nil, i)
+		if !a.SendBatch(z.id, header, filler[:rng.IntN(len(filler))]) {
+			t.Errorf("SendBatch() of frame %d = false, want true", i)
+		}
+	}
+	suite.Eventually(t, "the last frame", func() bool { return next.Load() == frames })
 }
 
 func TestFrames_LargeFrameArrivesBetweenOthersAndIsNotCopied(t *testing.T) {

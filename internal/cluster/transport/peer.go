@@ -25,9 +25,8 @@ type peer struct {
 	queue queue
 	// urgent holds frames that must not wait behind those in queue; see urgent.go.
 	urgent queue
-	// dialedUrgent is the urgent connection to the peer, once its greeting has been sent. replyOn is
-	// the urgent connection from the peer, while the Handler is processing one of its frames.
-	dialedUrgent, replyOn atomic.Pointer[conn]
+	// replyOn is the urgent connection from the peer, while the Handler is processing one of its frames.
+	replyOn atomic.Pointer[conn]
 
 	dialNow chan struct{} // capacity 1; tells run to skip its backoff because the peer is alive
 
@@ -239,11 +238,8 @@ func (p *peer) write(c *conn, q *queue, stop <-chan struct{}) error {
 	if err := c.send(appendFrame(nil, greeting)); err != nil {
 		return err
 	}
-	isMain := q == &p.queue
-	if !isMain {
-		p.dialedUrgent.Store(c)
-		defer p.dialedUrgent.Store(nil)
-	}
+	q.conn.Store(c)
+	defer q.conn.Store(nil)
 	timer := time.NewTimer(p.t.keepaliveEvery())
 	defer timer.Stop()
 	lastWrite := time.Now()
@@ -268,7 +264,7 @@ func (p *peer) write(c *conn, q *queue, stop <-chan struct{}) error {
 
 		case <-timer.C:
 			q.trim()
-			if isMain && p.unused() {
+			if q == &p.queue && p.unused() {
 				return errUnused
 			}
 			interval := p.t.keepaliveEvery()

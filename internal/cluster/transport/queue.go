@@ -3,6 +3,7 @@ package transport
 import (
 	"hash/crc32"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
@@ -42,6 +43,8 @@ func (c *chunk) seal() {
 // chunks, and calling done. Frames count against the limit until done is called.
 type queue struct {
 	wake chan struct{} // capacity 1; signaled when a frame is added to an empty queue
+	// conn is the connection that the sender goroutine writes to, once the greeting has been sent.
+	conn atomic.Pointer[conn]
 
 	mu       sync.Mutex
 	open     bool     // guarded by mu; whether frames are accepted

@@ -128,7 +128,7 @@ type Options struct {
 	// for a node may have been lost.
 	Lost func(node ring.NodeID)
 	// ManyPeers, if not nil, reports whether the cluster is large. If it is, keepalives are sent as
-	// infrequently as Limits.Idle allows.
+	// infrequently as Limits.Idle allows, and SendBatch queues every frame.
 	ManyPeers func() bool
 
 	Limits Limits
@@ -211,11 +211,13 @@ func (t *Transport) keepAlive() net.KeepAliveConfig {
 // keepaliveEvery returns how long a connection may go without a write before a keepalive frame is
 // sent.
 func (t *Transport) keepaliveEvery() time.Duration {
-	if t.options.ManyPeers != nil && t.options.ManyPeers() {
+	if t.hasManyPeers() {
 		return max(t.limits.Keepalive, t.limits.Idle/2)
 	}
 	return t.limits.Keepalive
 }
+
+func (t *Transport) hasManyPeers() bool { return t.options.ManyPeers != nil && t.options.ManyPeers() }
 
 // Addr returns the address of the peer port, or "" if there is none. If port 0 was requested, the
 // address contains the port that was actually assigned.
@@ -234,6 +236,17 @@ func (t *Transport) Send(to ring.NodeID, frame []byte) bool { return t.SendParts
 // SendParts is like Send, but the frame is the concatenation of parts.
 func (t *Transport) SendParts(to ring.NodeID, parts ...[]byte) bool {
 	return t.queueFrame(to, sizeOf(parts), func(q *queue) addResult { return q.add(sizeOf(parts), parts) })
+}
+
+// SendBatch is like SendParts for a caller that combines its own messages into frames, as the Raft
+// loop does. The queue has little left to combine, so a small frame bypasses it if possible, which
+// saves waking the sender goroutine. In a large cluster, all frames are queued, because writing to
+// every peer in turn would delay the caller.
+func (t *Transport) SendBatch(to ring.NodeID, parts ...[]byte) bool {
+	if p := t.knownPeer(to); p != nil && !t.hasManyPeers() && p.bypass(&p.queue, nil, parts) {
+		return true
+	}
+	return t.SendParts(to, parts...)
 }
 
 // SendLarge is like SendParts for a frame that consists of a short head and a large amount of data.

@@ -35,20 +35,23 @@ func (t *Transport) SendUrgent(to ring.NodeID, parts ...[]byte) bool {
 	p := t.knownPeer(to)
 	size := sizeOf(parts)
 	if p != nil && size > 0 && size <= urgentBytes {
-		if p.trySendUrgent(size, parts) || p.urgent.add(size, parts) == added {
+		if p.bypass(&p.urgent, p.replyOn.Load(), parts) || p.urgent.add(size, parts) == added {
 			return true
 		}
 	}
 	return t.SendParts(to, parts...)
 }
 
-// trySendUrgent sends a small frame without queueing it, and reports whether that was possible.
-func (p *peer) trySendUrgent(size int, parts [][]byte) bool {
-	c := p.dialedUrgent.Load()
-	if c == nil || size > directBytes || p.urgent.size() > 0 {
+// bypass sends a small frame on the calling goroutine instead of adding it to q, and reports whether
+// that was possible without blocking or overtaking a queued frame. It uses q's own connection unless
+// another one is preferred.
+func (p *peer) bypass(q *queue, preferred *conn, parts [][]byte) bool {
+	c := q.conn.Load()
+	size := sizeOf(parts)
+	if c == nil || size == 0 || size > min(directBytes, p.t.limits.FrameBytes) || q.size() > 0 {
 		return false
 	}
-	if !cmp.Or(p.replyOn.Load(), c).trySend(parts) {
+	if !cmp.Or(preferred, c).trySend(parts) {
 		return false
 	}
 	p.sentFrames.Add(1)

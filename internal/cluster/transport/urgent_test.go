@@ -68,7 +68,7 @@ func TestUrgentFrames_ArriveIntactWhetherQueuedOrNot(t *testing.T) {
 	sendUntilReceived(t, a, z, "first")
 	sendUntilReceived(t, z, a, "first")
 	suite.Eventually(t, "both urgent connections", func() bool {
-		return a.knownPeer(z.id).dialedUrgent.Load() != nil && z.knownPeer(a.id).dialedUrgent.Load() != nil
+		return a.knownPeer(z.id).urgent.conn.Load() != nil && z.knownPeer(a.id).urgent.conn.Load() != nil
 	})
 	const frames = 600
 	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))

@@ -34,9 +34,9 @@ type testReplica struct {
 	isolated atomic.Bool
 }
 
-// SendParts, SendUrgent and SendLarge implement the replica's transport. They deliver a frame
+// SendBatch, SendUrgent and SendLarge implement the replica's transport. They deliver a frame
 // directly to its receiver, unless either side is isolated.
-func (r *testReplica) SendParts(to ring.NodeID, parts ...[]byte) bool {
+func (r *testReplica) SendBatch(to ring.NodeID, parts ...[]byte) bool {
 	peer, ok := r.group.Load(to)
 	if ok && !r.isolated.Load() && !peer.(*testReplica).isolated.Load() {
 		peer.(*testReplica).member.Receive(r.id, slices.Concat(parts...))
@@ -45,10 +45,10 @@ func (r *testReplica) SendParts(to ring.NodeID, parts ...[]byte) bool {
 }
 
 func (r *testReplica) SendUrgent(to ring.NodeID, parts ...[]byte) bool {
-	return r.SendParts(to, parts...)
+	return r.SendBatch(to, parts...)
 }
 func (r *testReplica) SendLarge(to ring.NodeID, head []byte, data ...[]byte) bool {
-	return r.SendParts(to, append([][]byte{head}, data...)...)
+	return r.SendBatch(to, append([][]byte{head}, data...)...)
 }
 
 // startGroup starts three replicas and writes sky=blue.

@@ -130,7 +130,7 @@ func (m *member) save(record raft.Record) {
 // send sends a message to another member. Package raft numbers the nodes from 1, in the order of
 // config.Members.
 func (m *member) send(message raft.Message) {
-	m.config.Transport.SendParts(m.config.Members[message.To-1], m.config.FramePrefix, encode(message))
+	m.config.Transport.SendBatch(m.config.Members[message.To-1], m.config.FramePrefix, encode(message))
 }
 
 // Receive handles a frame from another member. A frame that cannot be decoded is dropped, just as
