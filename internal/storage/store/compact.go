@@ -216,6 +216,7 @@ func (s *shard) move(ref uint32, class uint8) {
 	h := from.header()
 	copy(s.block(to).bytes(0, h.len()), from.bytes(0, h.len()))
 	*s.slotOf(ref) = to
+	s.found = block{}
 }
 
 // slotOf returns the hash table slot that contains ref, the 32-bit address of an entry's block. It

@@ -296,7 +296,7 @@ func (t *tree) seek(index int, p *path) {
 	total := int(t.count)
 	index = min(index, total)
 	n := t.nodes.node(t.root)
-	for n.level() > 0 {
+	for range n.level() { // as in descend, avoid touching the leaf
 		i, before := n.childAt(index, total)
 		index -= before
 		total = int(n.children()[i].count)
