@@ -198,3 +198,22 @@ func TestCompactStep_BecomesIdleWhenSharedNodesCannotMove(t *testing.T) {
 	table.Compact()
 	wantCompact(t, table)
 }
+
+// A stripe remembers the collection that it found last, and must forget it when the entry moves.
+func TestCompactStep_DoesNotLeaveAStaleFoundBlock(t *testing.T) {
+	for found := 0; found < debtKeys; found += debtKeys / 10 {
+		table, _ := newTable(t, Options{Stripes: 1})
+		for i := range debtKeys {
+			withKey(table, fmt.Sprint(i), func(s *Stripe, h uint64, key []byte) {
+				var c Collection
+				c.Open(s, h, key, KindList, false)
+				c.Insert(0, make([]byte, 400)) // small enough to be stored in the entry
+				c.Close(Meta{})
+			})
+		}
+		deleteFourFifths(table)
+		get(table, fmt.Sprint(found))
+		compactUntilIdle(t, table)
+		mustCheck(t, table)
+	}
+}
