@@ -88,7 +88,7 @@ func (q *queue) add(w *waiter, limit time.Duration) (cancel func()) {
 		l.deadline = now + MaxWait
 	}
 	w.deadline = min(l.deadline, now+limit)
-	w.size = max(w.need, min(2*l.asked, int(q.budget.RequestCapacity()/2)))
+	w.size = max(w.need, min(2*l.asked, int(q.usage().share(guaranteedShare))))
 	l.asked = w.size
 	w.onTrial = q.mayGoOnTrial(l.account)
 	at, _ := slices.BinarySearchFunc(q.waiters, l.ticket, func(w *waiter, ticket uint64) int {
@@ -137,7 +137,6 @@ func (q *queue) pass(now time.Duration) (finished []*waiter, deadline time.Durat
 	defer q.mu.Unlock()
 	q.barred = barrier{}
 	u := q.usage()
-	largest := q.maxLease(now, u)
 	var heldForInput int64
 	for _, w := range q.waiters {
 		if w.isInput {
@@ -146,12 +145,13 @@ func (q *queue) pass(now time.Duration) (finished []*waiter, deadline time.Durat
 	}
 	q.waiters = slices.DeleteFunc(q.waiters, func(w *waiter) bool {
 		l := w.lease
+		w.size = max(w.need, min(w.size, int(u.share(guaranteedShare)))) // a guess must not prolong the wait
 		c := q.claimOf(l, w.size)
 		c.onTrial = w.onTrial && c.pace == paceUnknown
 		switch {
 		case q.stopped || w.canceled.Load() || l.account.closed.Load():
 			w.result = context.Canceled
-		case int64(w.need) > largest:
+		case int64(w.need) > q.maxLease(now, u):
 			w.result = ErrTooLarge
 		case w.isInput && q.takeInput(w, heldForInput):
 			u = q.usage()

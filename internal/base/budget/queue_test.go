@@ -421,3 +421,25 @@ func TestQueue_ServesRequestsWhenThePoolHasTakenEverything(t *testing.T) {
 		}
 	})
 }
+
+// A request that waits again is granted more than it needs, but only as far as that is possible.
+func TestQueue_DoubledGrantFollowsAShrinkingCapacity(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const need = testLimit / 4
+		b := newTestBudget()
+		lease := openAccount(b).Lease()
+		if err := lease.Wait(t.Context(), need); err != nil {
+			t.Fatal(err)
+		}
+		other := openAccount(b).Lease()
+		other.Force(testLimit / 2)
+		time.AfterFunc(time.Second, func() {
+			b.Pool.Add(testLimit / 4)
+			b.Add(testLimit / 4)
+			other.Close()
+		})
+		if err := lease.Wait(t.Context(), need); err != nil {
+			t.Errorf("Wait = %v, want the memory", err)
+		}
+	})
+}
