@@ -65,6 +65,9 @@ func (m *machine) config(l *processRun) vegadb.Config {
 	}
 	if cfg.uses(featureSmallBuffers) {
 		c.BufferLimit = smallBuffers
+		if cfg.Features != featureSmallBuffers {
+			c.BufferLimit += otherWorkloadsBuffers
+		}
 	}
 	// About two nodes in three compress values, so that replicas store the same data in different
 	// forms.

@@ -55,6 +55,8 @@ const (
 	crowdRouterHost = "10.0.2.3"
 	// smallBuffers is the buffer limit of all nodes and routers in runs with small buffers.
 	smallBuffers = 2 << 20
+	// otherWorkloadsBuffers is added on nodes for the connections and scripts of other workloads.
+	otherWorkloadsBuffers = 1 << 20
 	// paddingKey holds a value of paddingBytes, which MGET repeats to make a reply large. paddedStream
 	// has popCount entries of that size.
 	paddingKey, paddedStream = "{crowd}padding", "{crowd}stream"
