@@ -259,8 +259,8 @@ func TestJob_IsRejectedBeforeItsCommitIfTheSenderCannotHoldTheReply(t *testing.T
 func TestScript_IsAbortedIfOthersWaitTooLongForItsMemory(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f *fixture) {
 		f.onPing = func() { time.Sleep(time.Second) }
-		// The script holds more than an eighth of the remaining capacity.
-		f.Buffers.Pool.Add(int(f.Buffers.Limit()) - 8<<20)
+		// The script holds more than an eighth of the capacity.
+		defer f.Buffers.Within(smallProcess{}, f.Buffers.Limit)()
 		f.start(t, f.eval(`local s = ('x'):rep(2e6) while true do redis.call('PING') for i = 1, 1000 do end end`, "k"))
 		f.conn.Flush()
 		time.Sleep(2 * scriptTimeout)
@@ -277,3 +277,12 @@ func TestScript_IsAbortedIfOthersWaitTooLongForItsMemory(t *testing.T) {
 		}
 	})
 }
+
+// smallProcess is a budget.Process that can spare 8 MiB for buffers.
+type smallProcess struct{}
+
+func (smallProcess) MaxData() int64                   { return 1 << 30 }
+func (smallProcess) Headroom() int64                  { return 0 }
+func (smallProcess) MinBufferCapacity() int64         { return 0 }
+func (smallProcess) BufferCapacity(int64) int64       { return 8 << 20 }
+func (smallProcess) TrackBuffers(func() int64) func() { return func() {} }
