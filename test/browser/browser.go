@@ -2,52 +2,117 @@ package browser
 
 import (
 	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 )
 
 // stepTimeout limits each action and wait. It is generous because the machine may be busy.
 const stepTimeout = time.Minute
 
+// pollInterval is the time between two checks of a condition. Checking in every frame would keep the
+// browser busy.
+const pollInterval = 25 * time.Millisecond
+
+// chromium is the browser that all tests of a package share, because starting it is expensive.
+var chromium struct {
+	start sync.Once
+	ctx   context.Context
+	stop  context.CancelFunc
+	err   error
+}
+
+func startBrowser() {
+	// The tests' servers use self-signed certificates.
+	options := chromedp.WithAllocatorOptions(chromedp.IgnoreCertErrors)
+	chromium.ctx, chromium.stop = chromedp.NewContext(context.Background(), options)
+	chromium.err = chromedp.Do(chromium.ctx)
+}
+
+// Run runs a package's tests, closes their browser, and returns the exit code. Call it from
+// TestMain.
+func Run(m *testing.M) int {
+	code := m.Run()
+	if chromium.stop != nil {
+		chromium.stop()
+	}
+	return code
+}
+
 // Page is a browser tab. Its methods fail the test if an action does not succeed.
 type Page struct {
 	t   *testing.T
 	ctx context.Context
 
-	forbiddenExpected atomic.Bool
+	mu       sync.Mutex
+	expected []string // guarded by mu; see ExpectError
 }
 
-// Open starts a browser with a laptop-sized window and navigates to url. Any error that the page
-// logs fails the test.
+// Open navigates to url in a laptop-sized window that has its own cookies and storage. Any error
+// that the page logs fails the test.
 func Open(t *testing.T, url string) *Page {
 	t.Helper()
-	ctx, cancel := chromedp.NewContext(context.Background())
+	chromium.start.Do(startBrowser)
+	if chromium.err != nil {
+		t.Fatalf("cannot start a browser: %v (make chromium installs one)", chromium.err)
+	}
+	return open(chromium.ctx, t, url, chromedp.WithNewBrowserContext())
+}
+
+// OpenTab navigates to url in another window that shares p's cookies and storage.
+func (p *Page) OpenTab(url string) *Page {
+	p.t.Helper()
+	return open(p.ctx, p.t, url)
+}
+
+func open(parent context.Context, t *testing.T, url string, options ...chromedp.ContextOption) *Page {
+	t.Helper()
+	ctx, cancel := chromedp.NewContext(parent, append(options, chromedp.WithNewWindow(true))...)
+	var watching sync.WaitGroup
+	t.Cleanup(watching.Wait)
 	t.Cleanup(cancel)
 	p := &Page{t: t, ctx: ctx}
-	// The first call starts the browser, which exits when ctx is canceled.
+	// The first call opens the window, which closes when ctx is canceled.
 	if err := chromedp.Do(ctx); err != nil {
-		t.Fatalf("cannot start a browser: %v (make test-browser installs one)", err)
+		t.Fatalf("cannot open a window: %v", err)
 	}
-	p.Resize(1366, 768)
-	go func() {
-		for m, err := range chromedp.Console(ctx) {
+	messages := chromedp.Console(ctx)
+	watching.Go(func() {
+		for m, err := range messages {
 			if err != nil {
 				return
 			}
-			if p.forbiddenExpected.Load() && strings.Contains(m.Text, "status of 403") {
-				continue
-			}
-			if m.Type == chromedp.ConsoleError || m.Type == chromedp.ConsoleException {
+			isError := m.Type == chromedp.ConsoleError || m.Type == chromedp.ConsoleException
+			if isError && !p.expects(m.Text) {
 				t.Errorf("the page logged an error: %s (%s:%d)", m.Text, m.URL, m.Line)
 			}
 		}
-	}()
+	})
+	p.Resize(1366, 768)
 	p.Go(url)
 	return p
+}
+
+// ExpectError allows the page to log errors that contain text from now on. The browser logs every
+// failed request, for example with "status of 403" or "net::ERR_CONNECTION_REFUSED".
+func (p *Page) ExpectError(text string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.expected = append(p.expected, text)
+}
+
+func (p *Page) expects(message string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.expected, func(text string) bool { return strings.Contains(message, text) })
 }
 
 // do runs a browser action, and fails the test if it returns an error or exceeds stepTimeout.
@@ -60,9 +125,8 @@ func (p *Page) do(a chromedp.Action[chromedp.Void]) {
 	}
 }
 
-// ExpectForbidden allows later requests to fail with 403 Forbidden. The browser logs such responses
-// as errors, which would otherwise fail the test.
-func (p *Page) ExpectForbidden() { p.forbiddenExpected.Store(true) }
+// ExpectForbidden allows later requests to fail with 403 Forbidden.
+func (p *Page) ExpectForbidden() { p.ExpectError("status of 403") }
 
 // Resize sets the size of the window, in CSS pixels.
 func (p *Page) Resize(width, height int64) {
@@ -72,6 +136,49 @@ func (p *Page) Resize(width, height int64) {
 
 // Go navigates to url.
 func (p *Page) Go(url string) { p.t.Helper(); p.do(chromedp.Navigate(url)) }
+
+// Reload reloads the page.
+func (p *Page) Reload() { p.t.Helper(); p.do(chromedp.Reload()) }
+
+// ClickElement waits until a JavaScript expression returns a visible element, and clicks it with the
+// mouse the given number of times in quick succession.
+func (p *Page) ClickElement(expression string, times int) {
+	p.t.Helper()
+	p.Wait(fmt.Sprintf(`(%s)?.checkVisibility()`, expression))
+	at := Value[[2]float64](p, fmt.Sprintf(`(e => {
+		e.scrollIntoView({block: 'center'});
+		const box = e.getBoundingClientRect();
+		return [box.x + box.width / 2, box.y + box.height / 2];
+	})(%s)`, expression))
+	for i := range times {
+		p.do(chromedp.MouseClickXY(at[0], at[1], chromedp.ClickCount(i+1)))
+	}
+}
+
+// Insert inserts text at the cursor in one step, as an input method does.
+func (p *Page) Insert(text string) {
+	p.t.Helper()
+	if _, err := chromedp.Call(p.ctx, input.InsertText, input.InsertTextParams{Text: text}); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// Screenshot saves a picture of the page as NAME.png in the directory $SCREENSHOTS. It does nothing
+// if that variable is not set.
+func (p *Page) Screenshot(name string) {
+	p.t.Helper()
+	dir := os.Getenv("SCREENSHOTS")
+	if dir == "" {
+		return
+	}
+	picture, err := chromedp.Run(p.ctx, chromedp.FullScreenshot(100))
+	if err == nil {
+		err = os.WriteFile(filepath.Join(dir, name+".png"), picture, 0o644)
+	}
+	if err != nil {
+		p.t.Fatal(err)
+	}
+}
 
 // Click clicks the first element that matches a CSS selector.
 func (p *Page) Click(selector string) {
@@ -96,7 +203,8 @@ func (p *Page) Press(keys string) { p.t.Helper(); p.do(chromedp.KeyEvent(keys)) 
 // Wait waits until a JavaScript expression is true.
 func (p *Page) Wait(expression string) {
 	p.t.Helper()
-	_, err := chromedp.Run(p.ctx, chromedp.Poll[any](expression, chromedp.WithPollingTimeout(stepTimeout)))
+	_, err := chromedp.Run(p.ctx, chromedp.Poll[any](expression,
+		chromedp.WithPollingTimeout(stepTimeout), chromedp.WithPollingInterval(pollInterval)))
 	if err != nil {
 		text, _ := chromedp.Run(p.ctx, chromedp.Evaluate[string]("document.body.innerText"))
 		p.t.Fatalf("waiting for %s: %v\npage text:\n%s", expression, err, text)

@@ -12,65 +12,11 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/test/browser"
-	"github.com/prakashpandey/vegadb/vegadbtest"
 )
-
-// These tests start real nodes, open their web console in a browser, and use it as an operator
-// would. Most assertions are calls to Page.Wait, which fails the test unless a JavaScript
-// expression becomes true in time.
-
-// startNode starts a node whose console allows writes.
-func startNode(t *testing.T, options ...func(*vegadb.Config)) *vegadb.Node {
-	t.Helper()
-	return vegadbtest.Start(t, append([]func(*vegadb.Config){func(c *vegadb.Config) {
-		c.AdminAddr = "127.0.0.1:0"
-		c.Console = config.ConsoleWrite
-	}}, options...)...)
-}
-
-// startCluster starts a development cluster. It is shut down after the pages that the test opens
-// have been closed.
-func startCluster(t *testing.T, nodes int, cfg vegadb.Config) *vegadb.DevCluster {
-	t.Helper()
-	c, err := vegadb.StartDevCluster(t.Context(), nodes, vegadb.DevConfig{Node: cfg})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close(context.Background()) })
-	return c
-}
-
-func connect(t *testing.T, addr string, o client.Options) *client.Client {
-	t.Helper()
-	o.Addresses = []string{addr}
-	db, err := client.Open(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = db.Close() })
-	return db
-}
-
-// put stores the value "value of KEY" under each key.
-func put(t *testing.T, db *client.Client, keys ...string) {
-	t.Helper()
-	for _, key := range keys {
-		if _, err := db.Put(t.Context(), key, []byte("value of "+key)); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
-// pageURL returns the URL of a page in n's console. An empty name selects the overview.
-func pageURL(n *vegadb.Node, name string) string { return "http://" + n.AdminAddr() + "/#/" + name }
-
-// buttonTexts is a JavaScript expression that returns the labels of all visible buttons.
-const buttonTexts = `[...document.querySelectorAll('main:not([hidden]) button')].map(b => b.textContent).join('|')`
 
 func TestConsole_ChartsMoveUnderLoad(t *testing.T) {
 	n := startNode(t)
@@ -190,23 +136,14 @@ func TestConsole_CommandsAreExecuted(t *testing.T) {
 
 // The user "rea" may only read, while "ann" has all permissions.
 func TestConsole_ReadOnlyUserSeesNoWriteButtons(t *testing.T) {
-	hash, err := auth.HashIterations("secret", 10_000)
-	if err != nil {
-		t.Fatal(err)
-	}
-	users := filepath.Join(t.TempDir(), "users.acl")
-	text := fmt.Sprintf("user default off\nuser rea on #%s %s\nuser ann on #%[1]s ~* &* +@all\n", hash, authtest.Reader(""))
-	if err := os.WriteFile(users, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	cfg := vegadb.DefaultConfig()
 	cfg.Partitions = 8
 	cfg.Console = config.ConsoleWrite
-	cfg.UsersFile = users
+	cfg.UsersFile = usersFile(t, map[string]string{"rea": authtest.Reader(""), "ann": allRules})
 	c := startCluster(t, 2, cfg)
-	put(t, connect(t, c.Addrs()[0], client.Options{Username: "ann", Password: "secret"}), "k")
+	put(t, connect(t, c.Addrs()[0], client.Options{Username: "ann", Password: password}), "k")
 	for user, canWrite := range map[string]bool{"rea": false, "ann": true} {
-		p := browser.Open(t, strings.Replace(pageURL(c.Nodes()[0], "cluster"), "http://", "http://"+user+":secret@", 1))
+		p := openAs(t, c.Nodes()[0], "cluster", user)
 		p.Wait(`document.querySelectorAll('#cluster .strip').length === 2`)
 		if seen := browser.Value[string](p, buttonTexts); strings.Contains(seen, "Drain") != canWrite ||
 			strings.Contains(seen, "Back up") != canWrite {

@@ -45,7 +45,7 @@ func memberConfig(dir, name, join string) vegadb.Config {
 func TestMain(m *testing.M) {
 	dir, join, isNode := strings.Cut(os.Getenv("CONSOLE_TEST_NODE"), "\n")
 	if !isNode {
-		os.Exit(m.Run())
+		os.Exit(browser.Run(m))
 	}
 	n, err := vegadb.Start(memberConfig(dir, "killed", join))
 	if err != nil {
@@ -86,36 +86,32 @@ func TestConsole_OverviewShowsClusterErrorsAndAKilledNodeWithinFiveSeconds(t *te
 	}
 
 	p := browser.Open(t, pageURL(first, ""))
-	waitForText := func(selector, text string) {
-		t.Helper()
-		p.Wait(fmt.Sprintf(`document.querySelector(%q)?.textContent.includes(%q)`, selector, text))
-	}
-	waitForText("#state.good", "healthy · 3 of 3 nodes up")
+	waitForText(p, "#state.good", "healthy · 3 of 3 nodes up")
 	// On the child's node, cause an event (FLUSHALL) and three errors (INCR of a non-number).
 	send(t, address, "FLUSHALL")
 	send(t, address, "SET", "k", "text")
 	for range 3 {
 		send(t, address, "INCR", "k")
 	}
-	waitForText("#errors", "3 errors")
-	waitForText(".events", "flushall by user default")
+	waitForText(p, "#errors", "3 errors")
+	waitForText(p, ".events", "flushall by user default")
 
 	// Kill the node, and measure how long the page takes to report it.
 	if err := victim.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	killed := time.Now()
-	waitForText("#state:not(.good)", "2 of 3 nodes up")
-	waitForText(".summary .reasons", "node killed is down")
+	waitForText(p, "#state:not(.good)", "2 of 3 nodes up")
+	waitForText(p, ".summary .reasons", "node killed is down")
 	if took := time.Since(killed); took > 5*time.Second {
 		t.Errorf("the page reported the dead node after %s, want at most 5s", took)
 	} else {
 		t.Logf("the page reported the dead node after %s", took)
 	}
-	waitForText(".missing", "No metrics from killed")
-	waitForText(".events", "node killed is down")
-	waitForText(".events", "at node killed")
-	waitForText("#errors", "3 errors") // the dead node's history is still shown
+	waitForText(p, ".missing", "No metrics from killed")
+	waitForText(p, ".events", "node killed is down")
+	waitForText(p, ".events", "at node killed")
+	waitForText(p, "#errors", "3 errors") // the dead node's history is still shown
 }
 
 func TestConsole_OverviewShowsTheTextOfErrors(t *testing.T) {

@@ -89,6 +89,18 @@ addEventListener('keydown', (e) => {
   if (e.key >= '1' && e.key <= '8') document.querySelectorAll('#nav a')[e.key - 1].click();
 });
 
+// Ignore the second click of a double click. It would repeat an action that has already finished,
+// or confirm the dialog that the first click opened.
+addEventListener(
+  'click',
+  (e) => {
+    if (e.detail < 2 || !e.target.closest('button')) return;
+    e.preventDefault();
+    e.stopPropagation();
+  },
+  { capture: true },
+);
+
 addEventListener('hashchange', route);
 // Poll in two independent loops, so that an unresponsive node delays each update by only one
 // timeout.
