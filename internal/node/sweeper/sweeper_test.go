@@ -267,3 +267,15 @@ func TestSweeper_UsesItsBudgetAndWorksHarderWhenManyKeysHaveExpired(t *testing.T
 		}
 	}
 }
+
+func TestSweeper_AdvancesLogTimeAfterTheWallClockWasSetBack(t *testing.T) {
+	b := newFixture(t)
+	for _, step := range []time.Duration{0, -time.Hour} {
+		b.now = b.now.Add(step)
+		b.putExpiring()
+		b.sweepAfter(2 * clockEntryEvery)
+		if b.sweepAfter(0); b.p.Table.Len() != 0 {
+			t.Errorf("after a step of %v, an expired key is still stored", step)
+		}
+	}
+}
