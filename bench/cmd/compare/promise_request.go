@@ -200,7 +200,9 @@ func (r largeRequest) grow(ctx context.Context, reference *side, budget time.Dur
 		if t.data.elements >= 1<<14 && t.redisTime < 5*time.Duration(t.data.elements) {
 			return nil, errConstantCost
 		}
-		if share <= 1 && (best == nil || scale > best.scale) {
+		// A single command with a large value may exceed the sizes of a small budget.
+		fits := share <= 1 || (scale == 1 && t.redisTime <= budget)
+		if fits && (best == nil || scale > best.scale) {
 			best = t
 		}
 		if share >= 0.75 && share <= 1 {
