@@ -79,9 +79,9 @@ func (c *clock) correct() {
 // now reads the wall clock, and reports the reading to the world's clock skew tracker.
 func (c *clock) now() time.Time {
 	// A node that distrusts its wall clock follows its monotonic clock, which drifts in either direction
-	// until the next comparison with the other nodes.
+	// from the last comparison before the jump until the first one after it.
 	if c.jumped.Abs().Milliseconds() > monoclock.MaxOffset {
-		const betweenComparisons = 3 * time.Second
+		const betweenComparisons = 6 * time.Second
 		drift := time.Duration((c.monotonicRate - 1) * float64(betweenComparisons))
 		c.w.skew.observe(time.Now().Add(drift))
 	}
