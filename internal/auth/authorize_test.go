@@ -332,3 +332,19 @@ func TestAuthorize_OnlyAdministratorsPublishSentinelEvents(t *testing.T) {
 	}
 	wantVerdicts(t, application, map[string]string{"PUBLISH +15550100 hello": "ok"})
 }
+
+func TestWithEval_AddsNothingButEval(t *testing.T) {
+	plain := userWith(t, "%R~price:* ~shop:* +get +set")
+	extended := plain.WithEval()
+	for line, want := range map[string]bool{
+		"EVAL s 1 shop:1": true, "SET shop:1 v": true, "GET price:1": true,
+		"SET price:1 v": false, "GET other": false, "DEL shop:1": false, "EVALSHA s 0": false,
+	} {
+		if got := verdict(t, extended, line); (got == "ok") != want {
+			t.Errorf("the verdict on %s is %q, want allowed: %v", line, got, want)
+		}
+	}
+	if verdict(t, plain, "EVAL s 1 shop:1") == "ok" {
+		t.Error("WithEval changed the original user")
+	}
+}

@@ -127,6 +127,30 @@ func (u *User) without(rules []string) *User {
 	return limited
 }
 
+// WithEval returns a copy of the user that may also run EVAL on any key. The commands that a script
+// calls are still limited to the user's own permissions. It is meant for a server that makes a user's
+// commands atomic with a script of its own, and must never be used for a connection on which the user
+// chooses the commands. As soon as any user changes, Users.Current drops the added permission.
+func (u *User) WithEval() *User {
+	if u.all || len(u.selectors) == 0 {
+		return u
+	}
+	e := editor{dialect: dialect{commands: u.selectors[0].table}}
+	scripts := e.newSelector()
+	for _, rule := range []string{"~*", "+eval"} {
+		_ = e.applyToSelector(scripts, rule) // both rules are valid
+	}
+	extended := *u
+	extended.selectors = nil
+	for _, s := range u.selectors {
+		extended.selectors = append(extended.selectors, s.clone()) // derive modifies them
+	}
+	extended.selectors = append(extended.selectors, scripts)
+	extended.quick = nil
+	extended.derive()
+	return &extended
+}
+
 // allowsAnyWrite reports whether the selector allows any command that can modify data.
 func (s *selector) allowsAnyWrite() bool {
 	hasKeys := slices.ContainsFunc(s.keys, func(p pattern) bool { return p.use&UseWrite != 0 })

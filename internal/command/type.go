@@ -94,6 +94,8 @@ func InGroup(name string, lists ...[]*Spec) []*Spec {
 
 // Preview describes how the console displays values of a type.
 type Preview struct {
+	// Label is the name that the console shows for the type, if its Name would be hard to read.
+	Label string
 	// Size is the command, including any subcommand, that returns the size of a value. Unit is the
 	// name of what it counts, such as "element", and Units is the plural. Both are empty if it
 	// counts bytes.

@@ -25,6 +25,8 @@ type ReplyReader struct {
 	r       *bufio.Reader
 	limited bool
 	budget  int64 // remaining bytes, if limited is set
+
+	clipAbove, clipTo int64 // see ClipStrings
 }
 
 // NewReplyReader returns a ReplyReader that reads RESP2 and RESP3 replies from r.
@@ -37,6 +39,22 @@ func NewReplyReader(r io.Reader) *ReplyReader {
 func (rr *ReplyReader) SetBudget(bytes int64) {
 	rr.limited = true
 	rr.budget = bytes
+}
+
+// ClipStrings makes the reader keep only the first keep bytes of each subsequent string that is
+// longer than limit. keep must be positive and at most limit. Reply.N remains the string's full
+// length, and the discarded bytes do not count against the budget. Do not combine it with ReadRaw.
+func (rr *ReplyReader) ClipStrings(limit, keep int64) {
+	rr.clipAbove = limit
+	rr.clipTo = keep
+}
+
+// keptBytes returns how much of a string of the given length the reader keeps.
+func (rr *ReplyReader) keptBytes(length int64) int64 {
+	if rr.clipTo > 0 && length > rr.clipAbove {
+		return rr.clipTo
+	}
+	return length
 }
 
 // Await waits for the first byte of the next reply without consuming it. If the connection's
@@ -71,7 +89,7 @@ func (rr *ReplyReader) read(out *Reply, raw []byte) ([]byte, error) {
 	if rr.limited {
 		rr.budget -= int64(len(line)) + elementBytes
 		if r.hasBody() {
-			rr.budget -= r.N
+			rr.budget -= rr.keptBytes(r.N)
 		}
 		// Fail early if even the overhead of the announced elements does not fit. For other
 		// replies, this checks for a negative budget.
@@ -130,7 +148,8 @@ func (rr *ReplyReader) ReadRaw() (raw []byte, err error) {
 // allocated at the announced length.
 func (rr *ReplyReader) readBulk(out *Reply) error {
 	const piece = 1 << 20
-	for left := int(out.N); left > 0; {
+	kept := rr.keptBytes(out.N)
+	for left := int(kept); left > 0; {
 		n := min(left, piece)
 		start := len(out.Bulk)
 		out.Bulk = slices.Grow(out.Bulk, n)[:start+n]
@@ -138,6 +157,9 @@ func (rr *ReplyReader) readBulk(out *Reply) error {
 			return fmt.Errorf("read a value: %w", err)
 		}
 		left -= n
+	}
+	if _, err := rr.r.Discard(int(out.N - kept)); err != nil {
+		return fmt.Errorf("read a value: %w", err)
 	}
 	if end, err := rr.r.Peek(2); err != nil || string(end) != "\r\n" {
 		return fmt.Errorf("%w: a bulk string is not terminated by CRLF", ErrMalformed)

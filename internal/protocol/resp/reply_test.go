@@ -42,6 +42,23 @@ func TestCutReply_DoesNotAllocate(t *testing.T) {
 	}
 }
 
+func TestReplyReader_ClipsLongStrings(t *testing.T) {
+	long := strings.Repeat("x", 100_000)
+	rr := NewReplyReader(strings.NewReader("*2\r\n$100000\r\n" + long + "\r\n$5\r\nshort\r\n"))
+	rr.SetBudget(1000)
+	rr.ClipStrings(5, 2)
+	v, err := rr.ReadValue()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if first := v.Elements[0]; string(first.Bulk) != "xx" || first.N != 100_000 {
+		t.Errorf("the long string is %q with length %d, want xx and 100000", first.Bulk, first.N)
+	}
+	if second := v.Elements[1]; string(second.Bulk) != "short" {
+		t.Errorf("the string after it is %q, want short", second.Bulk)
+	}
+}
+
 // The budget is 1000 bytes, and each element is charged elementBytes on top of its text, so even 28
 // one-byte strings exceed it. Twenty nested arrays exceed maxDepth.
 func TestReplyReader_RejectsMalformedAndOversizedReplies(t *testing.T) {

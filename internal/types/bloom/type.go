@@ -33,7 +33,9 @@ func Type() *command.Type {
 		Format:      rdb.Module,
 		Dump:        dump,
 		RestoreBlob: restore,
-		Preview:     command.Preview{Size: "BF.CARD", Unit: "item", Units: "items", Summary: "BF.INFO"},
+		Preview: command.Preview{
+			Label: "Bloom filter", Size: "BF.CARD", Unit: "item", Units: "items", Summary: "BF.INFO",
+		},
 	}
 }
 

@@ -35,7 +35,7 @@ func Type() *command.Type {
 		Dump:              collection.Dump(rdb.Sorted),
 		DumpParts:         collection.DumpParts(rdb.Sorted),
 		RestoreCollection: collection.Restore,
-		Preview:           command.Preview{Size: "ZCARD", Unit: "element", Units: "elements"},
+		Preview:           command.Preview{Label: "sorted set", Size: "ZCARD", Unit: "element", Units: "elements"},
 	}
 }
 
