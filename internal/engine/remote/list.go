@@ -103,8 +103,12 @@ func (s *Service) list(_ context.Context, p *partition.Partition, in *exchange.R
 }
 
 // CountKeys returns the number of keys in a database for each partition. If it returns an error,
-// the counts for the partitions that did not reply are 0.
+// the counts for the partitions that did not reply are 0. The attempt must have reserved all
+// partitions, so the leaders are asked only once. The caller must not modify the result.
 func (v *View) CountKeys(db int) (counts []int64, err error) {
+	if counts, ok := v.counts[db]; ok {
+		return counts, nil
+	}
 	var out exchange.Writer
 	out.Number(uint64(int64(db)))
 	counts = make([]int64, v.Slots.Len())
@@ -115,7 +119,14 @@ func (v *View) CountKeys(db int) (counts []int64, err error) {
 	err = v.callLeaders(exchange.Count, requests, v.timeout, func(partition int, in *exchange.Reader) {
 		counts[partition] = int64(in.Number())
 	})
-	return counts, err
+	if err != nil {
+		return counts, err
+	}
+	if v.counts == nil {
+		v.counts = map[int][]int64{}
+	}
+	v.counts[db] = counts
+	return counts, nil
 }
 
 // count handles the Count request sent by View.CountKeys.

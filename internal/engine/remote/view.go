@@ -106,6 +106,7 @@ type View struct {
 
 	scanned int             // number of keys that Scan has received from other nodes
 	listed  map[string]bool // see RecordListed
+	counts  map[int][]int64 // results of CountKeys, by database
 }
 
 // partitionState holds a View's state for one partition.
