@@ -59,6 +59,9 @@ func largeRequests() (all []largeRequest) {
 			if strings.HasPrefix(line, "FT.") {
 				continue // see "Differences from Redis" in docs/search.md
 			}
+			if line == "RANDOMKEY" {
+				continue // an exception under "Large requests" in docs/redis-compatibility.md
+			}
 			all = append(all, largeRequest{f, line, inMulti})
 			if !strings.Contains(line, "EVAL ") {
 				all = append(all, largeRequest{f, line, inScript})
