@@ -386,6 +386,13 @@ func (b *Bus) activate()       { b.activeUntil = b.now + activeTime }
 func (b *Bus) active() bool    { return b.now < b.activeUntil }
 func (b *Bus) listening() bool { return b.now < b.listenUntil }
 
+// isQuiet reports whether the server has had neither subscribers nor work for staleTimeout. It then
+// contacts the nodes only to be ready for its next client.
+func (b *Bus) isQuiet() bool {
+	activatedAt := b.activeUntil - activeTime
+	return b.now-activatedAt > staleTimeout
+}
+
 // listen makes the server receive all messages for at least the next activeTime.
 func (b *Bus) listen() {
 	if !b.listening() {

@@ -12,6 +12,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+func TestHeartbeats_SlowDownWithoutSubscribersButKeepTheServerReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 0)
+		c.isFast = true
+		requestsIn := func(d time.Duration) int {
+			before := locked(c, func() int { return c.requests })
+			time.Sleep(d)
+			return locked(c, func() int { return c.requests }) - before
+		}
+		c.subscribe(0)
+		busy := requestsIn(4 * time.Second)
+		c.server(0).o.Disconnect()
+		time.Sleep(2 * staleTimeout)
+		if quiet := requestsIn(4 * time.Second); quiet == 0 || quiet > busy/3 {
+			t.Errorf("the server sent %d requests without a subscriber, want 1 to %d", quiet, busy/3)
+		}
+		c.within(time.Millisecond, "the next subscription", func() { c.subscribe(0) })
+	})
+}
+
 func TestBus_APausedNodeDelaysPublishersOnceAndThenCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 3, 1)

@@ -35,6 +35,8 @@ type cluster struct {
 	// long and irregular delay.
 	isFast bool
 	slow   map[int]bool
+	// requests counts the requests that all servers have sent.
+	requests int
 	// log holds the entries that commit has applied.
 	log []committedEntry
 	// A randomized test numbers its messages and log entries. sent and index are the latest numbers.
@@ -139,6 +141,7 @@ func (c *cluster) start(i int) {
 		Send: func(ctx context.Context, node string, body []byte) ([]byte, error) {
 			defer c.awaitResume(s)
 			to, _ := strconv.Atoi(node)
+			locked(c, func() bool { c.requests++; return true })
 			if locked(c, func() bool { return time.Now().Before(c.refusedUntil[[2]int{i, to}]) }) {
 				return nil, errors.New("connection refused")
 			}

@@ -41,8 +41,8 @@
 //
 // Each node keeps a short history of the records that it has delivered (retention.go). A server with
 // subscribers regularly asks every node how far it has delivered each stream, and pulls any records
-// that it is missing. Routers receive all of their messages by pulling, so publishers never wait
-// for a router, and a router can switch to any node.
+// that it is missing (pull.go). Routers receive all of their messages by pulling, so publishers never
+// wait for a router, and a router can switch to any node.
 //
 // Every complete record is stored on a majority of the nodes. A server is therefore in sync once it
 // has delivered everything reported by a set of nodes large enough to intersect every majority. A
@@ -128,6 +128,9 @@
 // may have been committed before its own process started. If no other replica sends them either,
 // they become a loss on the servers that can tell neither that they have delivered the entry nor that
 // it predates their subscribers.
+//
+// A node that kept running cannot tell that restarted nodes have forgotten a record or an entry. It may
+// send either to servers that opened without hearing from it. docs/consistency.md lists this limitation.
 //
 // # Subscriptions
 //

@@ -28,7 +28,7 @@ func forSeeds(t *testing.T, count uint64, run func(*testing.T, uint64)) {
 }
 
 func TestBus_DeliversEachConfirmedMessageInOrderOrDisconnects(t *testing.T) {
-	forSeeds(t, faultKinds+2, runFaults)
+	forSeeds(t, faultKinds, runFaults)
 }
 
 // runFaults publishes a sequence of causally ordered messages, each through a random server or
@@ -36,7 +36,10 @@ func TestBus_DeliversEachConfirmedMessageInOrderOrDisconnects(t *testing.T) {
 // messages in order, or a prefix of them if it was disconnected. Five seconds after each fault,
 // every server must accept subscribers and messages again.
 func runFaults(t *testing.T, seed uint64) {
-	c := newCluster(t, seed, []int{3, 5, 6, 12}[seed/faultKinds%4], 2)
+	// Each kind of first fault meets each size within faultKinds*len(sizes) seeds. Among the first seeds,
+	// only the one that restarts all nodes has twelve, because such a run is expensive.
+	sizes := []int{3, 5, 6, 3, 3, 3, 3, 5, 3, 12}
+	c := newCluster(t, seed, sizes[(seed+seed/faultKinds)%uint64(len(sizes))], 2)
 	all := c.all()
 	for partition := range partitions {
 		c.leaders[partition] = c.intN(c.nodes)
