@@ -12,7 +12,8 @@ import (
 // was sent after the subscription was confirmed and its publisher received a successful reply.
 // Other messages may or may not be delivered. The rules are:
 //
-//  1. No message is delivered twice.
+//  1. No message is delivered twice on one connection. Nor is it delivered both before a restart and to
+//     a subscriber that arrives afterward (see messages.lastRestart).
 //  2. No message is delivered from a script or transaction that did not commit, or from a failed
 //     attempt to run one.
 //  3. Messages are delivered in the order in which their connection sent them, and in the order of
@@ -55,6 +56,13 @@ func (m *message) precedes(other *message) bool {
 
 func (s *subscription) isOwed(m *message) bool {
 	return m.ackedAt != 0 && m.sentAt > s.confirmedAt && m.sharded == s.sharded
+}
+
+// predates reports whether m was delivered before the restart that preceded s. A message that is neither
+// logged nor acknowledged does not count, because a router may still be sending it.
+func (m *message) predates(s *subscription) bool {
+	isSettled := m.list != "" || (m.ackedAt != 0 && m.ackedAt < s.beganAt)
+	return isSettled && m.seenAt != 0 && m.seenAt < s.restartedAt
 }
 
 func (s *subscription) indexOf(m *message) int {
@@ -122,6 +130,8 @@ func (s *subscription) violation(m *message) string {
 	case i < 0:
 	case slices.ContainsFunc(s.got[i+1:], func(d delivery) bool { return d.message == m }):
 		return fmt.Sprintf("1, no duplicate: %v arrived twice", m)
+	case m.predates(s):
+		return fmt.Sprintf("1, no duplicate: %v was delivered at %v, and again after a restart", m, m.seenAt)
 	case m.list != "" && m.position == 0:
 		return fmt.Sprintf("2, only committed: %v arrived, but its write is not in %s", m, m.list)
 	case s.got[i].announced != 0 && s.got[i].announced != m.position:

@@ -52,6 +52,7 @@ type processRun struct {
 	network    *simnet.Process
 	node       *vegadb.Node // nil until the node has been launched
 	memory     simulatedProcess
+	startedAt  time.Duration
 	ready      bool // whether the node has loaded its data
 	paused     bool
 	closed     bool // whether the node has shut down gracefully
@@ -77,6 +78,7 @@ func (m *machine) start() {
 	m.clock.wake()
 	m.w.result.Figures.NodeStarts++
 	proc := &processRun{goroutines: seeded.NewMachine(), network: m.w.net.Start(m.address)}
+	proc.startedAt = m.w.rec.Now()
 	proc.standalone = m.startsStandalone()
 	m.running = proc
 	m.w.workloads.logins.tryAtStart(m)

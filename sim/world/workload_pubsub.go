@@ -3,6 +3,7 @@
 package world
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,6 +49,7 @@ type message struct {
 	calm       bool   // whether it was acknowledged in a healthy cluster; see messages.calm
 	sentAt     time.Duration
 	ackedAt    time.Duration // zero if the publisher received an error or no reply
+	seenAt     time.Duration // when a subscriber first received it, or zero
 }
 
 // A subscription records what one subscriber connection has received.
@@ -56,6 +58,7 @@ type subscription struct {
 	server               *machine
 	sharded, open        bool
 	beganAt, confirmedAt time.Duration
+	restartedAt          time.Duration   // see messages.lastRestart
 	leftAt               time.Duration   // when the subscriber closed the connection itself, or zero
 	repliedAt            time.Duration   // when it last received the reply to a script, or zero
 	calmAt               time.Duration   // the last tick at which the cluster was still healthy
@@ -295,6 +298,7 @@ func (l *messages) listen(ctx, request context.Context, u *user, server *machine
 		command = []string{"subscribe", "news"}
 	}
 	s := &subscription{server: server, sharded: command[0] == "ssubscribe", beganAt: l.w.rec.Now()}
+	s.restartedAt = l.lastRestart(server)
 	sendsScripts := c.port != clusterPort && u.rng.IntN(8) == 0
 	if sendsScripts && c.do(request, "hello", "3").Outcome != lincheck.OK {
 		return
@@ -347,6 +351,22 @@ func (l *messages) listen(ctx, request context.Context, u *user, server *machine
 	}
 }
 
+// lastRestart returns the time of the restart across which no message may be repeated to a new subscriber
+// on server. After a fault, all nodes must have restarted, because one that kept running may have been
+// unreachable, and is then allowed to send what the others have forgotten.
+func (l *messages) lastRestart(server *machine) time.Duration {
+	if l.graceful() && server.running != nil {
+		return server.running.startedAt
+	}
+	oldest := l.w.rec.Now()
+	for _, m := range l.w.machines {
+		if m.running != nil {
+			oldest = min(oldest, m.running.startedAt)
+		}
+	}
+	return oldest
+}
+
 // overlapScripts sends scripts for longer than calmSilenceLimit, so quickly that the connection
 // always has one in flight.
 func (c *redisConn) overlapScripts() {
@@ -365,6 +385,7 @@ func (l *messages) record(s *subscription, push string) {
 		return
 	}
 	position, _ := strconv.Atoi(announced)
+	l.sent[n].seenAt = cmp.Or(l.sent[n].seenAt, l.w.rec.Now())
 	s.got = append(s.got, delivery{l.sent[n], position, l.w.rec.Now()})
 	l.w.countEvent("pubsub: delivered")
 }
