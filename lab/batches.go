@@ -205,7 +205,7 @@ func (t *narrator) onParticipated(n *nodeView, e world.Participated) {
 		if !t.narrateEffect(n, a, e.Message, wasLocked) {
 			return
 		}
-		a.log = append(a.log, Cell{messageName(e.Message), "committed"})
+		a.log = append(a.log, Cell{Text: messageName(e.Message), Is: "committed"})
 	}
 	t.addState(n)
 }
@@ -222,7 +222,7 @@ func (t *narrator) narrateEffect(n *nodeView, a *account, message txn.Message, w
 		t.markAt(-.2, n.number, "locked", a.Key+" locked", false)
 		t.stepAt(-.2, "", applyCode,
 			"%s has PREPARE in its log. It **locks** %s and votes **yes**, but does not change "+
-				"the balance yet.", n, a.Key)
+				"the balance yet.", n, escape(a.Key))
 	case *txn.Finish:
 		if !wasLocked || a.locked {
 			return false
@@ -232,9 +232,9 @@ func (t *narrator) narrateEffect(n *nodeView, a *account, message txn.Message, w
 				choose(m.Commit, "commit", "abort"))
 		}
 		a.progress = choose(m.Commit, transferApplied, transferUnseen)
-		t.markAt(-.2, n.number, "value", a.Key+" = "+a.Value, false)
+		t.markValue(n, "value", a.Key, a.Value, false)
 		t.stepAt(-.2, "", applyCode, "%s %s its half and releases the lock: **%s = %s**.",
-			n, choose(m.Commit, "applies", "drops"), a.Key, a.Value)
+			n, choose(m.Commit, "applies", "drops"), escape(a.Key), a.Value)
 	case *txn.Fence:
 		if !t.firstTime("fence", m.Epoch, a.Key) {
 			return false
@@ -242,7 +242,7 @@ func (t *narrator) narrateEffect(n *nodeView, a *account, message txn.Message, w
 		t.markAt(-.2, n.number, "asked", a.progress, false)
 		t.stepAt(-.2, "", applyCode, "%s will now reject the old coordinator. It reports the transfer's "+
 			"status for %s: **%s**.",
-			n, a.Key, a.progress)
+			n, escape(a.Key), a.progress)
 	}
 	return true
 }
@@ -250,9 +250,9 @@ func (t *narrator) narrateEffect(n *nodeView, a *account, message txn.Message, w
 // endLinkFaults stops drawing the broken links of a node that has gone down. Otherwise, the broken
 // link between nodes 1 and 3 would be drawn across node 2 for the entire recovery.
 func (t *narrator) endLinkFaults(n *nodeView) {
-	for _, s := range t.story.Spans {
-		if s.What == "link" && s.Place == n.number && s.To == 0 {
-			s.To = t.now
+	for _, f := range t.faults {
+		if f.Name == "link" && f.node == n.number && t.order.Scenario.Faults[f.Index].ForMs == 0 {
+			t.endSpan(f.span)
 		}
 	}
 }

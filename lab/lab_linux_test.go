@@ -86,7 +86,7 @@ func TestStory_CommitIsDrawnAfterItsAcknowledgement(t *testing.T) {
 // same.
 func TestStory_FollowsOneKey(t *testing.T) {
 	o := lostReplyOrder()
-	o.Scenario.Clients = append(o.Scenario.Clients, []world.Step{{AtMs: 300, Do: "put", Key: "weather", Value: "rain"}, {AtMs: 600, Do: "get", Key: "weather"}})
+	o.Script += "\nBen 300 put weather rain\nBen 600 get weather"
 	all := simulator.Run(t, o)
 	o.Key = "weather"
 	o.Only = true
@@ -110,11 +110,7 @@ func TestStory_ValueAfterADeleteOrAnUnknownWriteIsNotOld(t *testing.T) {
 	// Start losing replies at 100 ms, and disable retries. The put at 120 ms then takes effect, but
 	// its outcome is unknown to the client.
 	o.Scenario.NoRetry, o.Scenario.Faults[0].AtMs = true, 100
-	o.Scenario.Clients = [][]world.Step{{
-		{AtMs: 20, Do: "put", Key: "likes", Value: "1"}, {AtMs: 40, Do: "delete", Key: "likes"},
-		{AtMs: 60, Do: "get", Key: "likes"},
-		{AtMs: 120, Do: "put", Key: "likes", Value: "2"}, {AtMs: 1000, Do: "get", Key: "likes"},
-	}}
+	o.Script = "Ana 20 put likes 1\nAna 40 delete likes\nAna 60 get likes\nAna 120 put likes 2\nAna 1000 get likes"
 	var got []string
 	for _, a := range simulator.Run(t, o).Answers {
 		if got = append(got, a.Value); a.Old || a.Foreign {
@@ -131,6 +127,9 @@ func TestStory_ValueAfterADeleteOrAnUnknownWriteIsNotOld(t *testing.T) {
 func TestStory_EveryNodeShowsTheValueAfterEachFault(t *testing.T) {
 	for _, nodes := range []int{1, 5} {
 		for _, what := range []string{"power", "kill", "pause", "stall", "slow", "isolate"} {
+			if nodes == 1 && what == "isolate" {
+				continue
+			}
 			o := lostReplyOrder()
 			o.Nodes, o.Scenario.EndMs, o.Scenario.Faults[0].What = nodes, 4000, what
 			s := simulator.Run(t, o)

@@ -26,14 +26,17 @@ func (t *narrator) onMembers(m world.Members) {
 	}
 	old := t.members
 	t.members = m
+	changes := 0
 	for i := 1; i <= t.story.Nodes; i++ {
 		switch isVoter, wasVoter := slices.Contains(m.Voters, i), slices.Contains(old.Voters, i); {
 		case isVoter && !wasVoter:
 			// "leads" and "odd" select the style of the mark in the diagram. They do not imply
 			// leadership.
 			t.markAt(0, i, "leads", "has a vote", false)
+			changes++
 		case wasVoter && !isVoter:
 			t.markAt(0, i, "odd", "no vote", false)
+			changes++
 		}
 	}
 	const code = "reconfig.Mover.Drive"
@@ -45,11 +48,12 @@ func (t *narrator) onMembers(m world.Members) {
 			before, voters)
 	case len(old.Outgoing) > 0:
 		t.step("good", code, "The change is complete. From now on, the voters are **%s**.", voters)
-	// The voters changed without a joint configuration, which is unsafe.
-	case before != voters:
+	case changes == 1, len(old.Voters) == 0:
+		t.step("", code, "From now on, the voters are **%s**.", voters)
+	// Changing several voters without a joint configuration is unsafe.
+	case changes > 1:
 		t.step("bad", code, "In a single step, the voters change from %[2]s to **%[1]s**.", voters, before)
-		// Save an explanation for the verdict, the summary of violated guarantees at the end of the
-		// story. It is shown if the simulator reports this change as an error.
+		// Save an explanation for the verdict that does not require knowing the simulator's notation.
 		t.unsafeVoterChange = fmt.Sprintf("a majority of the new voters (%s) and a majority of the old voters (%s) "+
 			"need not have a node in common",
 			voters, before)

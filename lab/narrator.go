@@ -2,8 +2,10 @@ package lab
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/sim/world"
@@ -14,7 +16,7 @@ import (
 // node. As that state changes, it adds arrows for messages, marks for local events, and steps,
 // which are the sentences of the narration.
 type narrator struct {
-	order *Order
+	order *plan
 	story *Story
 
 	began   time.Duration // simulator time at which the story begins
@@ -22,11 +24,14 @@ type narrator struct {
 	visible bool          // whether the current time is part of the story
 	ended   bool
 
-	people         []*person
-	nodes          []*nodeView
-	texts          map[world.Write]string // text of each write's log entry
-	requestNumbers map[world.Write]int    // short display numbers for idempotency keys
-	values         map[string]*values     // by key
+	people    []*person
+	nodes     []*nodeView
+	entries   map[world.Write]entry            // the log entry of each write
+	repliedAt map[*world.Request]time.Duration // when each request is replied to; see scanEvents
+	numbered  int                              // the number of writes that have a display number
+	writes    map[string]writes                // by key
+	faults    []fault                          // the faults that have not ended
+	faultStep faultStep                        // the latest step about the start of a fault
 	// lastLost holds, for each pair of sender and receiver, the text of the last important message
 	// if that message was lost.
 	lastLost           map[[2]int]string
@@ -39,13 +44,9 @@ type narrator struct {
 	accounts []*account      // the scenario's accounts, if any
 	transfer txn.ID          // ID from the most recent PREPARE
 	narrated map[string]bool // see firstTime
-
-	// repeating is the number of clients that are currently repeating an operation many times.
-	// While it is positive, the story omits routine messages.
-	repeating int
 }
 
-func newNarrator(o *Order, r *world.Result) *narrator {
+func newNarrator(o *plan, r *world.Result) *narrator {
 	t := &narrator{
 		order: o,
 		group: 1,
@@ -59,11 +60,11 @@ func newNarrator(o *Order, r *world.Result) *narrator {
 			Steps:   []Step{},
 			Answers: []Answer{},
 		},
-		texts:          map[world.Write]string{},
-		requestNumbers: map[world.Write]int{},
-		values:         map[string]*values{},
-		narrated:       map[string]bool{},
-		lastLost:       map[[2]int]string{},
+		entries:   map[world.Write]entry{},
+		repliedAt: map[*world.Request]time.Duration{},
+		writes:    map[string]writes{},
+		narrated:  map[string]bool{},
+		lastLost:  map[[2]int]string{},
 	}
 	t.story.FromMs = float64(o.FromMs)
 	t.story.Nodes = r.Config.Nodes
@@ -78,15 +79,15 @@ func newNarrator(o *Order, r *world.Result) *narrator {
 	t.person(firstPerson + r.Config.Clients - 1)
 	t.now = t.ms(0)
 	for i := range t.story.Nodes {
-		t.nodes = append(t.nodes, &nodeView{number: i + 1, role: "down", texts: map[uint64]string{}})
+		t.nodes = append(t.nodes, &nodeView{number: i + 1, role: "down", log: map[uint64]entry{}})
 		t.addState(t.nodes[i])
 	}
 	return t
 }
 
-// scanEvents makes a first pass over the events to find the story's start time, its number of nodes
-// and its Raft group. If the run failed while the cluster was being created, the story starts at
-// the beginning of the run.
+// scanEvents makes a first pass over the events to find the story's start time, its number of nodes,
+// its Raft group and the times of replies. If the run failed while the cluster was being created, the
+// story starts at the beginning of the run.
 func (t *narrator) scanEvents(events []world.Event) {
 	for _, e := range events {
 		if e.Place < firstPerson {
@@ -99,6 +100,8 @@ func (t *narrator) scanEvents(events []world.Event) {
 			if what == "scenario" || what == "safety" {
 				t.began = e.At
 			}
+		case *world.Response:
+			t.repliedAt[what.Request] = e.At
 		case world.Applied:
 			if what.Key != "" && what.Key == t.order.Key {
 				t.group = what.Group
@@ -155,11 +158,25 @@ func (t *narrator) markAt(us float64, place int, kind, text string, minor bool) 
 	}
 }
 
-func capitalize(s string) string {
-	if s == "" {
-		return s
+// beginSpan adds a span that starts at the current time, and returns it.
+func (t *narrator) beginSpan(s *Span) *Span {
+	s.From = max(t.now, t.story.FromMs)
+	t.story.Spans = append(t.story.Spans, s)
+	return s
+}
+
+// endSpan ends a span unless it has already ended, or removes it if the story has not begun yet.
+func (t *narrator) endSpan(s *Span) {
+	if !t.visible {
+		t.story.Spans = slices.DeleteFunc(t.story.Spans, func(other *Span) bool { return other == s })
+	} else if s.To == 0 {
+		s.To = t.now
 	}
-	return strings.ToUpper(s[:1]) + s[1:]
+}
+
+func capitalize(s string) string {
+	_, size := utf8.DecodeRuneInString(s)
+	return strings.ToUpper(s[:size]) + s[size:]
 }
 
 // choose returns yes if condition is true, and no otherwise.
@@ -186,7 +203,11 @@ func (t *narrator) narrate(e *world.Event) {
 	case e.Place > 0:
 		t.narrateNodeEvent(t.nodes[e.Place-1], e.What)
 	case e.What == world.Phase("end"):
-		t.narrateWaiting()
+		for _, p := range t.people {
+			if t.order.Scenario != nil {
+				t.narrateUnfinished(p)
+			}
+		}
 		t.ended = true
 	}
 }
@@ -198,7 +219,9 @@ func (t *narrator) narratePersonEvent(p *person, what any) {
 	case *world.Request:
 		t.onRequest(p, e)
 	case world.Timeout:
-		t.onTimeout(p, int(e))
+		t.onTimeout(p, t.nodes[e-1])
+	case world.Skipped:
+		t.onSkipped(p, int(e))
 	case world.Return:
 		t.onReturn(p, e)
 	}
@@ -219,7 +242,7 @@ func (t *narrator) narrateNodeEvent(n *nodeView, what any) {
 	case world.HeldBack:
 		t.onHeldBack(n, e)
 	case world.Snapshot:
-		t.onSnapshot(n, uint64(e))
+		t.onSnapshot(n, e)
 	case world.Replica:
 		t.onReplica(n, e)
 		t.onAccountReplica(n, e)
@@ -257,7 +280,7 @@ func (t *narrator) arrow(from int, m world.Message, kind string) *Arrow {
 func (t *narrator) send(a *Arrow, text string, minor bool) {
 	a.Text = text
 	a.Minor = minor
-	if t.visible && (t.repeating == 0 || !minor) {
+	if t.visible && (!t.repeating() || !minor) {
 		t.story.Arrows = append(t.story.Arrows, a)
 	}
 }

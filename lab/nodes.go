@@ -3,6 +3,7 @@ package lab
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -20,7 +21,7 @@ import (
 //
 // t.markAt puts a mark on a lane, and t.stepAt and t.detail add a caption. Their first argument is
 // an offset in microseconds that orders simultaneous events. A caption also has a tone, such as
-// "good", and names the VegaDB function responsible. While t.repeating is positive, a client is
+// "good", and names the VegaDB function responsible. While t.repeating() is true, a client is
 // repeating an operation many times, and routine events are omitted.
 
 // nodeView is the last known state of a node.
@@ -29,22 +30,46 @@ type nodeView struct {
 	role            string
 	state           world.Replica
 	value           string
-	texts           map[uint64]string // text of each log entry by index; empty unless a client wrote it
-	change          world.Applied     // most recent change to Order.Key
-	applied         uint64            // last index that the current process has applied
-	ackedIndex      uint64            // last index acknowledged to the leader
-	readRound       uint64            // latest ReadIndex round started for a client's read
-	electionPhase   string            // election phase: "pre", "vote", "again" (a later vote) or empty
-	electionTerm    uint64            // the term of that election
-	transferOutTerm uint64            // term of the node to which it transferred leadership
-	inheritedIndex  uint64            // last log index when it became the leader
-	transferInTerm  uint64            // term in which it became the leader through a transfer
-	snapshot        uint64            // index of its newest snapshot, or 0 if the story has seen none
-	replayed        int               // number of log entries replayed at the last startup
+	log             map[uint64]entry     // by index
+	executed        map[world.Write]bool // the writes that the current process has applied
+	effects         []effect             // applied entries that have not been narrated yet
+	change          world.Applied        // most recent change to Order.Key
+	applied         uint64               // last index that the current process has applied
+	ackedIndex      uint64               // last index acknowledged to the leader
+	readRound       uint64               // latest ReadIndex round started for a client's read
+	electionPhase   string               // election phase: "pre", "vote", "again" (a later vote) or empty
+	electionTerm    uint64               // the term of that election
+	transferOutTerm uint64               // term of the node to which it transferred leadership
+	inheritedIndex  uint64               // last log index when it became the leader
+	transferInTerm  uint64               // term in which it became the leader through a transfer
+	snapshot        uint64               // index of its newest snapshot, or 0 if the story has seen none
+	replayed        int                  // number of log entries replayed at the last startup
+	running         bool                 // whether it has a process, which may be frozen
 	starting        bool
-	shown           State // the last state added to the story
-	deferred        bool  // whether a newer state is waiting to be added
+	rejoining       bool    // whether it has restarted under a leader that it has not heard from yet
+	disturbedAt     float64 // when a fault on it last started or ended, or it last restarted
+	preVoteStep     int     // index in Story.Steps of the sentence about its pre-vote
+	shown           State   // the last state added to the story
+	deferred        bool    // whether a newer state is waiting to be added
 	starts          int
+}
+
+// entry describes a log entry. Its text is empty unless a client wrote it and the story shows its key.
+type entry struct {
+	text   string
+	number int // short stand-in for the write's idempotency key, or 0 in a repeating step
+}
+
+func (e entry) suffix() string { return when(e.number != 0, fmt.Sprint(" #", e.number)) }
+
+// label returns the entry's label, such as "milk #1", or the empty string if it has no text.
+func (e entry) label() string { return when(e.text != "", e.text+e.suffix()) }
+
+// effect is an entry for Order.Key that a node has applied.
+type effect struct {
+	world.Applied
+	changed bool // whether the key's value has changed
+	isRetry bool // whether the node had already applied the same write
 }
 
 // String returns the node's name in sentences: "node 2".
@@ -69,20 +94,20 @@ func (t *narrator) onAppended(n *nodeView, entries world.Appended) {
 		if e.Group != t.group {
 			continue
 		}
-		text := t.texts[e.Write]
-		n.texts[e.Index] = text
+		n.log[e.Index] = t.entries[e.Write]
+		text := n.log[e.Index].label()
 		if text == "" {
 			continue
 		}
 		changes++
-		if t.repeating > 0 {
+		if t.repeating() {
 			continue
 		}
 		t.markAt(0, n.number, "entry", when(leads, text), false)
 		if leads {
 			log := choose(t.commitsInMemory(), "its log, without waiting for the disk", "its log, a file on its disk")
 			t.detail(0, "", "raftgroup.Host.Propose", "%s appends “%s” to %s, and sends it to the other nodes.",
-				n, text, log)
+				n, escape(text), log)
 		}
 	}
 	if !leads && changes >= missedEntries {
@@ -100,12 +125,17 @@ func (t *narrator) onApplied(n *nodeView, e world.Applied) {
 		n.replayed++
 	}
 	if e.Key != "" && e.Key == t.order.Key {
+		if !n.starting {
+			isRetry := e.Write.Sequence != 0 && n.executed[e.Write]
+			n.effects = append(n.effects, effect{e, e.Value != n.change.Value, isRetry})
+		}
+		n.executed[e.Write] = true
 		n.change = e
 		if len(t.changes) == 0 || e.Index > t.changes[len(t.changes)-1].Index {
 			t.changes = append(t.changes, e)
 		}
 	}
-	n.texts[e.Index] = t.texts[e.Write]
+	n.log[e.Index] = t.entries[e.Write]
 	n.applied = e.Index
 	if !n.starting {
 		t.onSingleNode(n)
@@ -154,11 +184,12 @@ func (t *narrator) onReplica(n *nodeView, now world.Replica) {
 	}
 	t.narrateRole(n, &now)
 	was := n.state
-	old := n.value
 	n.state = now
 	n.role = roleOf(&now)
 	if now.Leads && !was.Leads {
-		n.inheritedIndex = now.Last
+		if t.story.Nodes > 1 {
+			n.inheritedIndex = now.Last
+		}
 		t.dropLostChanges(&now)
 	}
 	n.value = t.valueAt(n)
@@ -168,7 +199,7 @@ func (t *narrator) onReplica(n *nodeView, now world.Replica) {
 	switch {
 	case n.starting:
 		t.narrateRecovery(n)
-	case t.repeating == 0:
+	case !t.repeating():
 		// These events have the same simulator time, so use small offsets to show them in the order
 		// synced, committed, applied.
 		if n.countWrites(was.Synced, now.Synced) > 0 {
@@ -180,8 +211,15 @@ func (t *narrator) onReplica(n *nodeView, now world.Replica) {
 			n.countWrites(max(was.Commit, n.inheritedIndex), now.Commit) > 0 {
 			t.narrateCommit(n)
 		}
-		if now.Applied > was.Applied {
-			t.narrateApply(n, old)
+		for _, e := range n.effects {
+			t.narrateApply(n, e)
+		}
+	}
+	n.effects = nil
+	if n.rejoining && now.HasLeader {
+		n.rejoining = false
+		if !now.Leads {
+			t.detail(1, "good", "raftgroup.Host.Receive", "%s hears from the leader, and **rejoins** as a follower.", n)
 		}
 	}
 	t.addState(n)
@@ -190,7 +228,7 @@ func (t *narrator) onReplica(n *nodeView, now world.Replica) {
 // countWrites returns the number of client entries with an index in the range (after, last].
 func (n *nodeView) countWrites(after, last uint64) (count int) {
 	for i := after + 1; i <= last; i++ {
-		if n.texts[i] != "" {
+		if n.log[i].text != "" {
 			count++
 		}
 	}
@@ -214,7 +252,7 @@ func roleOf(st *world.Replica) string {
 // role or term changes.
 func (t *narrator) addState(n *nodeView) {
 	sameRole := n.role == n.shown.Role && n.state.Term == n.shown.Term
-	n.deferred = t.visible && t.repeating > 0 && sameRole && t.now < n.shown.At+cardIntervalMs
+	n.deferred = t.visible && t.repeating() && sameRole && t.now < n.shown.At+cardIntervalMs
 	if n.deferred {
 		return
 	}
@@ -243,13 +281,17 @@ func (t *narrator) addState(n *nodeView) {
 // newestCells returns the most recent client entries in the node's log, oldest first.
 func (n *nodeView) newestCells() (cells []Cell) {
 	for i := n.state.Last; i > 0 && len(cells) < cellsOnCard; i-- {
-		text, known := n.texts[i]
+		e, known := n.log[i]
 		if !known {
 			break
 		}
-		if text != "" {
+		if e.text != "" {
 			uncommitted := choose(i <= n.state.Synced, "disk", "written")
-			cells = slices.Insert(cells, 0, Cell{text, choose(i <= n.state.Commit, "committed", uncommitted)})
+			cells = slices.Insert(cells, 0, Cell{
+				Text:  e.label(),
+				Short: strings.TrimSpace(e.suffix()),
+				Is:    choose(i <= n.state.Commit, "committed", uncommitted),
+			})
 		}
 	}
 	return cells
@@ -288,52 +330,38 @@ func numberWord(n int) string {
 	return fmt.Sprint(n)
 }
 
-// narrateApply narrates the effect of applying a committed entry. old is the key's previous value.
-func (t *narrator) narrateApply(n *nodeView, old string) {
-	text := n.texts[n.state.Applied]
-	if text == "" {
+// narrateApply narrates the effect of applying a committed entry.
+func (t *narrator) narrateApply(n *nodeView, e effect) {
+	applied := n.log[e.Index]
+	if applied.text == "" || !(e.changed || e.isRetry) {
 		return
 	}
 	leads := n.state.Leads
-	value := cmp.Or(n.value, t.nothing())
-	if n.value != old {
-		t.markAt(-.2, n.number, "value", t.order.Key+" = "+value, !leads)
-		switch {
-		case leads && n.change.Index <= n.inheritedIndex:
-			t.detail(-.2, "", applyCode,
-				"%s applies a write that was in its log before it became the leader: **%s = %s**.",
-				n, t.order.Key, value)
-		case leads:
-			t.detail(-.2, "", applyCode, "%s applies it: **%s = %s**.%s",
-				n, t.order.Key, value, when(t.isAwaited(n), " It sends the reply."))
-		}
-		return
-	}
-	// The value did not change. If the entry is a retry, explain that it was deduplicated.
-	if _, number, ok := strings.Cut(text, " #"); ok && t.appliedTwice(n, text) {
-		t.markAt(-.2, n.number, "same", t.order.Key+" = "+value, !leads)
-		if leads {
-			t.stepAt(-.2, "good", "statemachine.Sessions.begin",
-				"%s finds #%s in its list of completed requests. It changes nothing, and sends the same reply again.",
-				n, number)
-		}
-	}
-}
-
-// isAwaited reports whether a client is waiting for n to reply to the last change that n applied.
-func (t *narrator) isAwaited(n *nodeView) bool {
-	return slices.ContainsFunc(t.people, func(p *person) bool {
-		return p.waiting && p.request != nil && p.lastNode == n.number && p.request.Write == n.change.Write
+	value := cmp.Or(truncate(e.Value, valueRunes), t.nothing())
+	t.markValue(n, choose(e.isRetry, "same", "value"), t.order.Key, value, !leads)
+	equation := escape(truncate(t.order.Key, valueRunes) + " = " + value)
+	replies := slices.ContainsFunc(t.people, func(p *person) bool {
+		at, replied := t.repliedAt[p.request]
+		return replied && p.request.To == n.number && p.request.Write == e.Write && math.Abs(t.ms(at)-t.now) < togetherMs
 	})
+	switch {
+	case !leads, e.isRetry && applied.number == 0:
+	case e.isRetry:
+		t.stepAt(-.2, "good", "statemachine.Sessions.begin",
+			"%s finds #%d in its list of completed requests, so it changes nothing.%s",
+			n, applied.number, when(replies, " It sends the same reply again."))
+	case e.Index <= n.inheritedIndex:
+		t.detail(-.2, "", applyCode,
+			"%s applies a write that was in its log before it became the leader: **%s**.", n, equation)
+	default:
+		t.detail(-.2, "", applyCode, "%s applies it: **%s**.%s", n, equation, when(replies, " It sends the reply."))
+	}
 }
 
-// appliedTwice reports whether n has applied more than one entry with the given text.
-func (t *narrator) appliedTwice(n *nodeView, text string) bool {
-	times := 0
-	for i := uint64(1); i <= n.state.Applied; i++ {
-		if n.texts[i] == text {
-			times++
-		}
+// markValue shows the value of a key on a node's lane.
+func (t *narrator) markValue(n *nodeView, kind, key, value string, minor bool) {
+	if t.visible {
+		t.markAt(-.2, n.number, kind, truncate(key, valueRunes)+" = "+value, minor)
+		t.story.Marks[len(t.story.Marks)-1].Short = "= " + value
 	}
-	return times > 1
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -72,7 +71,7 @@ func (p *Placement) story() (*Story, error) {
 	r, known := rules[p.Rule]
 	inRange := min(p.Nodes, p.Partitions) >= 1 && p.Nodes < maxNodes && p.Partitions <= 64
 	if !known || !inRange {
-		return nil, errors.New("a placement needs a rule, 1 to 6 nodes and 1 to 64 partitions")
+		return nil, Problems{{Text: "A placement needs a rule, 1 to 6 nodes and 1 to 64 partitions."}}
 	}
 	before := r.place(p.Partitions, p.Nodes, nil)
 	after := r.place(p.Partitions, p.Nodes+1, before)
@@ -107,7 +106,7 @@ func (p *Placement) story() (*Story, error) {
 		at += moveMs
 		s.Arrows = append(s.Arrows, &Arrow{
 			From: from + 1, To: to + 1, SentAt: at, ArrivedAt: at + 1,
-			Kind: "move", Text: fmt.Sprintf("partition %d", part+1),
+			Kind: "move", Text: fmt.Sprintf("partition %d", part+1), Partition: part + 1,
 		})
 		say(at, "odd", "Partition %d moves from node %d to node %d, with all its keys.", part+1, from+1, to+1)
 		counts[from]--

@@ -1,7 +1,7 @@
 package lab
 
 import (
-	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/sim/world"
@@ -20,7 +20,11 @@ import (
 // onProcess handles a node's process starting (up is true) or exiting. A node that starts for the
 // first time is shown as a spare, which means that it has no data yet.
 func (t *narrator) onProcess(n *nodeView, up bool) {
+	n.running = up
 	n.starting = up
+	n.disturbedAt = t.now
+	n.executed = map[world.Write]bool{}
+	n.effects = nil
 	n.electionPhase = ""
 	if up {
 		n.replayed = 0
@@ -76,12 +80,14 @@ func shortError(err string) string {
 }
 
 // onSnapshot handles a new snapshot.
-func (t *narrator) onSnapshot(n *nodeView, index uint64) {
+func (t *narrator) onSnapshot(n *nodeView, e world.Snapshot) {
 	if t.now < 0 { // the cluster's initial snapshot
 		return
 	}
 	t.markAt(0, n.number, "snap", "snapshot", false)
 	switch {
+	case e.Received:
+		t.detail(0, "", "raftgroup.Host.Receive", "%s receives a **snapshot** of all the data from the leader.", n)
 	// Only a node's first snapshot gets a sentence, and only in a full story.
 	case t.order.Brief || n.snapshot > 0:
 	case t.explainedSnapshots:
@@ -94,17 +100,12 @@ func (t *narrator) onSnapshot(n *nodeView, index uint64) {
 				"log before that point.",
 			n)
 	}
-	n.snapshot = index
+	n.snapshot = e.Index
 	t.addState(n)
 }
 
-// restartWindowMs is the window within which the restarts of several nodes are narrated as one
-// step.
-const restartWindowMs = 100
-
 // narrateRecovery narrates what a node read from disk during startup. The first startup is skipped,
-// because there is nothing to recover. If the previous caption describes another restart within
-// restartWindowMs, that caption is extended instead.
+// because there is nothing to recover.
 func (t *narrator) narrateRecovery(n *nodeView) {
 	n.starting = false
 	if n.starts == 1 {
@@ -113,21 +114,9 @@ func (t *narrator) narrateRecovery(n *nodeView) {
 	// Also count the entries that the node has read but will apply only once it learns that they
 	// are committed.
 	n.replayed += n.countWrites(n.state.Applied, n.state.Last)
-	steps := t.story.Steps
-	if len(steps) > 0 && steps[len(steps)-1].Code == "replay.Group" && t.now < steps[len(steps)-1].At+restartWindowMs {
-		steps[len(steps)-1].Text += fmt.Sprintf(" Node %d starts, too.", n.number)
-		return
-	}
+	n.rejoining = slices.ContainsFunc(t.nodes, func(o *nodeView) bool { return o != n && o.role == "leader" })
 	from := choose(n.snapshot > 0, "its newest **snapshot**", "the cluster's initial snapshot")
 	entries := choose(n.replayed == 1, "entry", "entries")
-	// A story with repeated operations omits routine events, so it has space to describe recovery
-	// in two steps.
-	if t.repeating > 0 {
-		t.step("", "datadir.Open", "%s starts again. Its memory is empty, so it must recover its data from disk.", n)
-		t.stepAt(1, "good", "replay.Group", "It loads %s, and then replays **%d** %s from its log.",
-			from, n.replayed, entries)
-		return
-	}
 	t.step("", "replay.Group", "%s starts again. It loads %s, and then replays **%d** %s from its log.",
 		n, from, n.replayed, entries)
 }

@@ -6,7 +6,9 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
@@ -18,32 +20,36 @@ import (
 //
 // t.step adds a caption, given a tone ("good", "odd" or empty), the name of the code responsible,
 // and a sentence. t.detail also takes a time offset, and adds its caption only to a full story, not
-// a brief one. While t.repeating is positive, a client is repeating an operation many times, and
+// a brief one. While t.repeating() is true, a client is repeating an operation many times, and
 // routine messages are omitted.
+
+// label is the text of an arrow, with an optional short form for phones.
+type label struct{ full, short string }
 
 // onFrame draws one arrow for a frame, which carries one or more messages between two nodes.
 func (t *narrator) onFrame(n *nodeView, f *world.Frame) {
 	a := t.arrow(n.number, f.Message, "raft")
-	text := ""
+	var text label
 	minor := true
 	relevant := false
 	// Label the arrow with the frame's last important message or, if there is none, its first
 	// labeled message.
 	_ = raftgroup.DecodeMessages(f.Data, func(m *raftgroup.Message) {
 		relevant = relevant || t.concerns(a, m)
-		label, important := t.describe(a, m)
-		if important || text == "" {
-			text = label
+		next, important := t.describe(a, m)
+		if important || text.full == "" {
+			text = next
 			minor = minor && !important
 		}
 	})
 	// If the same message is lost repeatedly, only the first loss is important.
 	if link := [2]int{a.From, a.To}; relevant && !minor {
-		minor = a.Lost && t.lastLost[link] == text
-		t.lastLost[link] = when(a.Lost, text)
+		minor = a.Lost && t.lastLost[link] == text.full
+		t.lastLost[link] = when(a.Lost, text.full)
 	}
-	if relevant && (text != "" || !t.order.Brief) { // brief stories omit heartbeats
-		t.send(a, text, minor)
+	if relevant && (text.full != "" || !t.order.Brief) { // brief stories omit heartbeats
+		a.Short = text.short
+		t.send(a, text.full, minor)
 	}
 }
 
@@ -64,10 +70,13 @@ func (t *narrator) concerns(a *Arrow, m *raftgroup.Message) bool {
 	return t.nodes[a.From-1].state.Leads && t.reader(a.From) != nil
 }
 
-// reader returns a person who is waiting for the node to serve a read, or nil if there is none.
+// reader returns a person whose read is waiting at the node for a ReadIndex round, or nil if there
+// is none. A leader also starts rounds to renew its lease, and those belong to no read.
 func (t *narrator) reader(node int) *person {
 	for _, p := range t.people {
-		if p.lastNode == node && p.waiting && !p.writes() && !p.hidden {
+		needsRound := p.step.Level != lincheck.Local && p.step.Level != lincheck.Session &&
+			t.order.config.Mutant != mutant.LocalRead.String()
+		if !p.writes() && needsRound && t.isServing(p, t.nodes[node-1]) {
 			return p
 		}
 	}
@@ -76,40 +85,40 @@ func (t *narrator) reader(node int) *person {
 
 // describe returns the label for a message between nodes, and reports whether the message is
 // important to the story.
-func (t *narrator) describe(a *Arrow, m *raftgroup.Message) (text string, important bool) {
+func (t *narrator) describe(a *Arrow, m *raftgroup.Message) (text label, important bool) {
 	r := m.Raft
 	from := t.nodes[a.From-1]
 	switch {
 	case !t.concerns(a, m):
-		return "", false
+		return label{}, false
 	case m.Round != nil && m.Round.IsResponse:
-		return "yes", true
+		return label{full: "yes"}, !t.repeating()
 	case m.Round != nil:
 		from.readRound = m.Round.Seq
-		t.narrateReadIndex(a)
-		return "still leader?", true
+		return label{full: "still leader?"}, t.narrateReadIndex(a)
 	}
 	switch r.GetType() {
 	case raftpb.MsgApp:
 		if e := r.GetEntries(); len(e) > 0 {
-			text := from.texts[e[len(e)-1].GetIndex()]
-			return text, text != "" && t.repeating == 0
+			last := from.log[e[len(e)-1].GetIndex()]
+			short := entry{truncate(last.text, phoneRunes), last.number}
+			return label{last.label(), when(short != last, short.label())}, last.text != "" && !t.repeating()
 		}
 	case raftpb.MsgAppResp:
 		if i := r.GetIndex(); !r.GetReject() && i > from.ackedIndex {
 			from.ackedIndex = i
-			return "saved", from.texts[i] != "" && t.repeating == 0
+			return label{full: "saved"}, from.log[i].text != "" && !t.repeating()
 		}
 	case raftpb.MsgPreVote:
 		t.narrateElection(from, "pre", r.GetTerm())
-		return "would you vote for me?", true
+		return label{"would you vote for me?", "would you?"}, true
 	case raftpb.MsgVote:
 		if len(r.GetContext()) == 0 { // not a leader transfer
 			t.narrateElection(from, "vote", r.GetTerm())
 		}
-		return fmt.Sprintf("vote for me in term %d", r.GetTerm()), true
+		return label{fmt.Sprintf("vote for me in term %d", r.GetTerm()), "vote for me"}, true
 	case raftpb.MsgPreVoteResp, raftpb.MsgVoteResp:
-		return choose(r.GetReject(), "no", "yes"), true
+		return label{full: choose(r.GetReject(), "no", "yes")}, true
 	case raftpb.MsgTimeoutNow:
 		// MsgTimeoutNow tells a follower to start an election for the next term. Recording that
 		// term keeps a resent message, and the role changes that follow, from being narrated again.
@@ -119,29 +128,26 @@ func (t *narrator) describe(a *Arrow, m *raftgroup.Message) (text string, import
 		}
 		from.transferOutTerm = r.GetTerm() + 1
 		t.nodes[a.To-1].transferInTerm = r.GetTerm() + 1
-		return "take over", true
+		return label{full: "take over"}, true
 	}
-	return "", false
+	return label{}, false
 }
 
 // narrateReadIndex narrates a leader checking with a majority before it serves a read. It does so
-// once per read.
-func (t *narrator) narrateReadIndex(a *Arrow) {
+// once per read, and reports whether the check is important to the story.
+func (t *narrator) narrateReadIndex(a *Arrow) bool {
 	p := t.reader(a.From)
 	// If the read moves on to another node, that node's check is not narrated again.
-	if t.repeating > 0 || p.narrated["still leads"] {
-		return
+	if p.repetition != nil || p.checked {
+		return p.repetition == nil
 	}
-	p.narrated["still leads"] = true
+	p.checked = true
 	t.detail(0, "", "raftgroup.Host.Read",
 		"Before it replies, %s asks the others whether it is **still the leader**, because a replaced "+
 			"leader could return a stale value.",
 		nodeName(a.From))
+	return true
 }
-
-// wouldVote is the sentence for a pre-vote.
-const wouldVote = "%s has not heard from a leader for a while. Before it starts an election, it asks: " +
-	"**would** you vote for me?"
 
 // narrateElection narrates a node's attempt to become the leader. phase is "pre" for a pre-vote, or
 // "vote". If a node fails repeatedly, only its first two attempts are narrated.
@@ -160,13 +166,18 @@ func (t *narrator) narrateElection(n *nodeView, phase string, term uint64) {
 	}
 	n.electionPhase = phase
 	if phase == "pre" {
-		t.detail(0, "odd", "raft PreVote", wouldVote, n)
+		n.preVoteStep = -1
+		if t.visible && !t.order.Brief {
+			n.preVoteStep = len(t.story.Steps)
+		}
+		t.detail(0, "odd", "raft PreVote", "%s has not heard from a leader for a while. Before it starts an "+
+			"election, it asks: **would** you vote for me?", n)
 		return
 	}
 	asked := ""
-	last := len(t.story.Steps) - 1
-	if before == "pre" && last >= 0 && t.story.Steps[last].Text == capitalize(fmt.Sprintf(wouldVote, n)) {
-		t.story.Steps = t.story.Steps[:last] // merge the pre-vote and the vote into one step
+	// Merge the pre-vote and the vote into one step if nothing has been narrated in between.
+	if last := len(t.story.Steps) - 1; before == "pre" && last >= 0 && last == n.preVoteStep {
+		t.story.Steps = t.story.Steps[:last]
 		asked = "A majority would vote for it. "
 	}
 	t.detail(0, "odd", "raft campaign",

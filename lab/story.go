@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/prakashpandey/vegadb/sim/world"
 )
@@ -48,6 +47,8 @@ type Arrow struct {
 	ArrivedAt float64 `json:"u"`
 	Kind      string  `json:"kind"` // client, raft or move
 	Text      string  `json:"text,omitempty"`
+	Short     string  `json:"short,omitempty"`     // if set, replaces Text on a phone
+	Partition int     `json:"partition,omitempty"` // the partition that moves, counted from 1
 	Lost      bool    `json:"lost,omitempty"`
 	Minor     bool    `json:"minor,omitempty"` // not important to the story
 }
@@ -60,6 +61,7 @@ type Mark struct {
 	// value, same, leads, snap, down or start, or, in a transaction, locked, voted or asked.
 	Kind  string `json:"kind"`
 	Text  string `json:"text,omitempty"`
+	Short string `json:"short,omitempty"` // if set, replaces Text on a phone
 	Minor bool   `json:"minor,omitempty"`
 }
 
@@ -87,8 +89,9 @@ type State struct {
 
 // Cell is a log entry on a node's card.
 type Cell struct {
-	Text string `json:"text"`
-	Is   string `json:"is"` // written, disk or committed
+	Text  string `json:"text"`
+	Short string `json:"short,omitempty"` // if set, replaces Text on a phone
+	Is    string `json:"is"`              // written, disk or committed
 }
 
 // Step is one step of the narration, consisting of one or a few sentences.
@@ -101,10 +104,11 @@ type Step struct {
 
 // Answer is the outcome of an operation.
 type Answer struct {
-	Who   string  `json:"who"`
-	Do    string  `json:"do"`
-	Value string  `json:"value"` // the result, or "unknown", "failed" or "refused"
-	Ms    float64 `json:"ms"`    // how long the operation took
+	Who    string  `json:"who"`
+	Do     string  `json:"do"`
+	Result Result  `json:"result"`
+	Value  string  `json:"value"` // the label for the result
+	Ms     float64 `json:"ms"`    // how long the operation took
 
 	Old     bool `json:"old,omitempty"`     // a newer value was acknowledged before the read began
 	Foreign bool `json:"foreign,omitempty"` // no client has written this value
@@ -114,33 +118,30 @@ type Answer struct {
 const RunnerPackage = "github.com/prakashpandey/vegadb/lab/runner"
 
 // Run executes an order and returns its story. The caller passes world.Run as simulate, because
-// that function exists only in programs built with the seeded runtime.
+// that function exists only in programs built with the seeded runtime. If the order is wrong, the
+// error is of type [Problems].
 func Run(o *Order, simulate func(world.Config) *world.Result) (*Story, error) {
 	if o.Placement != nil {
 		return o.Placement.story()
 	}
-	c, err := o.config()
-	if err != nil {
-		return nil, err
+	p, problems := newPlan(o)
+	if problems != nil {
+		return nil, problems
 	}
-	r := simulate(c)
-	effective := *o
-	for _, b := range r.Broken {
-		// A bit flip that could not be injected is a mistake in the order, not a bug in VegaDB.
-		if _, why, missed := strings.Cut(b, world.NoFlip); missed {
-			return nil, fmt.Errorf("cannot flip a bit at that time: %s", why)
-		}
+	r := simulate(p.config)
+	if problems := failedFaults(r.Events); problems != nil {
+		return nil, problems
 	}
 	// A run given by simulator flags has thousands of operations, so keep its story brief. If it
 	// violated a guarantee, focus on the affected key.
-	if o.Flags != "" {
-		effective.Brief = true
-		if problems := r.History.Problems; o.Key == "" && len(problems) > 0 {
-			effective.Key = problems[len(problems)-1].Key
-			effective.Only = true
+	if p.Flags != "" {
+		p.Brief = true
+		if violations := r.History.Problems; p.Key == "" && len(violations) > 0 {
+			p.Key = violations[len(violations)-1].Key
+			p.Only = true
 		}
 	}
-	t := newNarrator(&effective, r)
+	t := newNarrator(p, r)
 	for i := 0; i < len(r.Events) && !t.ended; i++ {
 		t.narrate(&r.Events[i])
 	}
@@ -150,7 +151,6 @@ func Run(o *Order, simulate func(world.Config) *world.Result) (*Story, error) {
 // finish completes the story after the run.
 func (t *narrator) finish(r *world.Result) *Story {
 	s := t.story
-	t.repeating = 0
 	t.addDeferredStates()
 	for _, a := range t.order.Asides {
 		s.Spans = append(s.Spans, &Span{

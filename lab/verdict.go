@@ -26,14 +26,12 @@ type Verdict struct {
 // found, it reports the last one.
 func (t *narrator) judge(r *world.Result) Verdict {
 	v := Verdict{Legal: !r.Failed()}
+	if t.unsafeVoterChange != "" && r.Failed() && t.order.Scenario != nil {
+		v.Broken = append(v.Broken, t.unsafeVoterChange)
+	}
 	for _, b := range r.Broken {
 		line, _, _ := strings.Cut(b, "\n")
 		_, line, _ = strings.Cut(line, ": ") // strip the timestamp
-		// "in common" identifies the simulator's error for two majorities that need not overlap.
-		if t.order.Flags == "" && t.unsafeVoterChange != "" && strings.Contains(line, "in common") {
-			// Use a description that does not require knowing the simulator's notation.
-			line = t.unsafeVoterChange
-		}
 		v.Broken = append(v.Broken, line)
 	}
 	v.Broken = slices.Compact(v.Broken)

@@ -1,7 +1,6 @@
 package experiments
 
 import (
-	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 	"github.com/prakashpandey/vegadb/lab"
 	"github.com/prakashpandey/vegadb/sim/world"
 )
@@ -15,7 +14,7 @@ import (
 // simulated cluster run, watches the run, and then explores a table of variations. Run holds the
 // settings that all cells of the table share, and Configure adjusts them for one cell.
 //
-// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
 // ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
 // key. A run is legal if it violates none of VegaDB's guarantees.
 func corruption() *Experiment {
@@ -25,7 +24,7 @@ func corruption() *Experiment {
 		Hello: "Three nodes store a shopping list, each on its own disk.",
 		Intro: "Ana adds “eggs: 12” to the shopping list, and all three nodes write it to disk. While node " +
 			"2 is down for a restart, **one bit on its disk flips**, so that its copy now reads “eggs: " +
-			"13”. After the restart, Ben asks node 2 for the list.",
+			"13”. After the restart, Ben's app tries node 2 first when he opens the list.",
 		Suppose: "Suppose that Ben's app accepts a value from any replica. By default, VegaDB's client " +
 			"asks for the latest value.",
 		Question: "What does Ben see?",
@@ -36,7 +35,7 @@ func corruption() *Experiment {
 		Tags:     []Tag{Product, Unsafe},
 		Cols:     []string{"Ben reads any replica", "Ben wants the latest"},
 		Run: lab.Order{
-			Seed: 7, Nodes: 3, People: []string{"Ana", "Ben"}, Key: "list",
+			Seed: 7, Nodes: 3, Key: "list",
 			Words: map[string]lab.Verb{
 				"put list": {Mark: "write", Message: "{value}", Sentence: "{who} writes “{value}” on the list."},
 				"put weather": {
@@ -55,13 +54,8 @@ func corruption() *Experiment {
 			// Each slice literal holds one setting per row or column. The empty string selects the
 			// default: no bug, or the default read level.
 			o.Bug = []string{"", "no-checksum"}[row]
-			o.Scenario.Clients = [][]world.Step{
-				{
-					{AtMs: 20, Do: "put", Key: "list", Value: "eggs: 12"},
-					{AtMs: 100, Do: "put", Key: "weather", Value: "rain"},
-				},
-				{{AtMs: 1500, Do: "get", Key: "list", Node: "2", Level: []lincheck.Level{lincheck.Local, ""}[col]}},
-			}
+			o.Script = script("Ana 20 put list eggs: 12", "Ana 100 put weather rain",
+				"Ben 1500 get list"+[]string{" local", ""}[col]+" @2")
 		},
 		// Each finding lists the value that Ben reads, whether the run is legal, a short label, the
 		// tone, a title and the explanation.
@@ -70,7 +64,7 @@ func corruption() *Experiment {
 				{"eggs: 12", true, "right", "good", "12. Node 2 fails to start.",
 					"The **checksum** for that part of the log does not match. Node 2 reports the file and " +
 						"the position, and stops. The other two nodes keep running, and Ben's app " +
-						"asks one of them."},
+						"asks one of them, because it has no connection to node 2."},
 				{"eggs: 12", true, "right", "good", "12. Node 2 fails to start.",
 					"The other two nodes form a majority and keep running, which leaves time to repair node 2."},
 			}, {

@@ -10,7 +10,7 @@ import (
 // explores a table of variations. Run holds the settings that all cells of the table share, and
 // Configure adjusts them for one cell.
 //
-// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
 // ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
 // key. A run is legal if it violates none of VegaDB's guarantees.
 
@@ -19,14 +19,12 @@ import (
 // as a long wait. The result of the run is her longest wait.
 func notes() lab.Order {
 	return lab.Order{
-		Seed: 7, Nodes: 3, People: []string{"Ana"}, Key: "notes", Nothing: "0", Measure: "wait",
+		Seed: 7, Nodes: 3, Key: "notes", Nothing: "0", Measure: "wait",
 		Words: map[string]lab.Verb{
 			"incr notes": {Mark: "writes", Message: "note", Sentence: "{who} writes one note after another."},
 		},
-		Scenario: &world.Scenario{
-			EndMs:   8000, // leaves time for several failed elections
-			Clients: [][]world.Step{{{AtMs: 20, Do: "incr", Key: "notes", Times: 170, EachMs: 20}}},
-		},
+		Script:   script("Ana 20 incr notes x170/20"),
+		Scenario: &world.Scenario{EndMs: 8000}, // leaves time for several failed elections
 	}
 }
 

@@ -120,3 +120,6 @@ func All() []*Experiment {
 		slowDisk(),
 	}
 }
+
+// script joins the lines of a script.
+func script(lines ...string) string { return strings.Join(lines, "\n") + "\n" }

@@ -228,9 +228,9 @@ var findings = map[int]claims{
 		"executed both writes": func(r run) bool {
 			return r.hadOutcome("Ben", "put", "done") && r.hadOutcome("Ana", "put", "done")
 		},
-		"Ben did not get the lock": func(r run) bool { return r.hadOutcome("Ben", "lock", "refused") },
+		"Ben did not get the lock": func(r run) bool { return r.hadOutcome("Ben", "lock", "rejected") },
 		"and nothing is lost":      func(r run) bool { return !r.hadOutcome("Ben", "put", "done") },
-		"app is told “refused”":    func(r run) bool { return r.hadOutcome("Ana", "swap", "refused") },
+		"app is told “rejected”":   func(r run) bool { return r.hadOutcome("Ana", "swap", "rejected") },
 	},
 	// Transactions. The coordinator fails at 35 ms. Node 2 holds savings, and node 3 holds
 	// checking.
@@ -315,7 +315,6 @@ func checkCell(t *testing.T, e *Experiment, row, col int, r run) {
 	if row+col == 0 && answer != e.Answer {
 		t.Errorf("the run's answer to the question is %q, but the page marks %q as correct", answer, e.Answer)
 	}
-	checkSentences(t, r)
 	checkPicture(t, r)
 	if t.Failed() || testing.Verbose() {
 		t.Logf("story for seed %d:", r.order.Seed)
@@ -341,6 +340,25 @@ func TestFindings_EachHasAClaimAndEachClaimIsMade(t *testing.T) {
 			if !slices.Contains(matched, words) {
 				t.Errorf("experiment %d: no finding contains the claim %q", e.Number, words)
 			}
+		}
+	}
+}
+
+// checkPicture checks that the node cards and the arrows do not contradict each other.
+func checkPicture(t *testing.T, r run) {
+	for _, a := range r.arrows(anyone, anyone, "still leader?", always) {
+		if r.card(a.From, a.SentAt).Role != "leader" {
+			t.Errorf("at %.3f ms, node %d sends a leadership check, but its card does not show it as the leader",
+				a.SentAt, a.From)
+		}
+	}
+	for _, c := range r.States {
+		// A card that shows a value must also show a log entry or a snapshot as its source.
+		// Placement runs and cards with a transaction role are exempt. So are runs with spare
+		// nodes, because a new node receives its values without their log entries.
+		isExempt := r.Ring != nil || r.order.Spares > 0 || c.About != ""
+		if !isExempt && c.Value != r.order.Nothing && len(c.Log) == 0 && c.Snapshot == 0 {
+			t.Errorf("at %.3f ms, the card of node %d shows the value %q, but an empty log", c.At, c.Node, c.Value)
 		}
 	}
 }

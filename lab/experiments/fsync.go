@@ -13,7 +13,7 @@ import (
 // simulated cluster run, watches the run, and then explores a table of variations. Run holds the
 // settings that all cells of the table share, and Configure adjusts them for one cell.
 //
-// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
 // ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
 // key. A run is legal if it violates none of VegaDB's guarantees.
 func fsync() *Experiment {
@@ -35,14 +35,13 @@ func fsync() *Experiment {
 		Tags: []Tag{Choice, Choice, Product},
 		Cols: []string{"power fails immediately", "2 s later"},
 		Run: lab.Order{
-			Seed: 3, Nodes: 3, People: []string{"Ana"}, Key: "note", Nothing: "no note",
+			Seed: 3, Nodes: 3, Key: "note", Nothing: "no note",
 			Words: map[string]lab.Verb{
 				"put note": {Mark: "save", Message: "{value}", Sentence: "{who} saves the note “{value}”."},
 				"get note": {Mark: "open", Message: "note?", Sentence: "{who} opens her notes."},
 			},
-			Scenario: &world.Scenario{EndMs: 7000, Clients: [][]world.Step{{
-				{AtMs: 1020, Do: "put", Key: "note", Value: "milk"}, {AtMs: 6000, Do: "get", Key: "note"},
-			}}},
+			Script:   script("Ana 1020 put note milk", "Ana 6000 get note"),
+			Scenario: &world.Scenario{EndMs: 7000},
 		},
 		Configure: func(o *lab.Order, row, col int) {
 			o.Fsync = []string{"never", "everysec", "always"}[row]

@@ -1,6 +1,8 @@
 package experiments
 
 import (
+	"fmt"
+
 	"github.com/prakashpandey/vegadb/lab"
 	"github.com/prakashpandey/vegadb/sim/world"
 )
@@ -13,7 +15,7 @@ import (
 // simulated cluster run, watches the run, and then explores a table of variations. Run holds the
 // settings that all cells of the table share, and Configure adjusts them for one cell.
 //
-// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
 // ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
 // key. A run is legal if it violates none of VegaDB's guarantees.
 func locks() *Experiment {
@@ -32,7 +34,7 @@ func locks() *Experiment {
 		Rows:     []string{"her text", "her text, if the page is unchanged"},
 		Cols:     []string{"lock for 0.3 s", "lock for 3 s"},
 		Run: lab.Order{
-			Seed: 7, Nodes: 3, People: []string{"Ana", "Ben"}, Key: "page", Nothing: "empty", Brief: true,
+			Seed: 7, Nodes: 3, Key: "page", Nothing: "empty", Brief: true,
 			// An aside only adds a caption. Ana's sleep is simulated by the gap between her steps
 			// at 60 ms and 700 ms.
 			Asides: []lab.Aside{
@@ -59,20 +61,14 @@ func locks() *Experiment {
 			Scenario: &world.Scenario{EndMs: 1500},
 		},
 		Configure: func(o *lab.Order, row, col int) {
-			// "swap" is a conditional put. The first client below is Ana, and the second is Ben.
-			save := []string{"put", "swap"}[row]
-			o.Scenario.Clients = [][]world.Step{
-				{
-					{AtMs: 20, Do: "lock", Key: "lock", Value: "Ana", TTLMs: []int64{300, 3000}[col]},
-					{AtMs: 60, Do: "get", Key: "page"},
-					{AtMs: 700, Do: save, Key: "page", Value: "Ana's text"},
-					{AtMs: 900, Do: "get", Key: "page"},
-				},
-				{
-					{AtMs: 400, Do: "lock", Key: "lock", Value: "Ben", TTLMs: 300},
-					{AtMs: 450, Do: "put", Key: "page", Value: "Ben's text"},
-				},
-			}
+			o.Script = script(
+				fmt.Sprintf("Ana 20 lock lock ttl=%d", []int{300, 3000}[col]),
+				"Ana 60 get page",
+				"Ben 400 lock lock ttl=300",
+				"Ben 450 put page Ben's text",
+				fmt.Sprintf("Ana 700 %s page Ana's text", []string{"put", "swap"}[row]), // swap is a conditional put
+				"Ana 900 get page",
+			)
 		},
 		// Each finding lists the page's final text, whether the run is legal, a short label, the
 		// tone, a title and the explanation.
@@ -85,7 +81,7 @@ func locks() *Experiment {
 					"Ben did not get the lock, so he wrote nothing. A longer lock does not solve the " +
 						"problem, though. If the laptop sleeps for four seconds, the result is as bad as before."},
 			}, {
-				{"Ben's text", true, "no loss", "good", "Ben's. Ana's app is told “refused”.",
+				{"Ben's text", true, "no loss", "good", "Ben's. Ana's app is told “rejected”.",
 					"The page had changed since Ana read it. Her app can now show her Ben's text and " +
 						"ask what to do."},
 				{"Ana's text", true, "no loss", "good", "Ana's, and nothing is lost.",

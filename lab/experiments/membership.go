@@ -14,7 +14,7 @@ import (
 // simulated cluster run, watches the run, and then explores a table of variations. Run holds the
 // settings that all cells of the table share, and Configure adjusts them for one cell.
 //
-// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
 // ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
 // key. A run is legal if it violates none of VegaDB's guarantees.
 func membership() *Experiment {
@@ -37,18 +37,15 @@ func membership() *Experiment {
 		Tags:     []Tag{Unsafe, Product},
 		Cols:     []string{"the network splits", "the network stays up"},
 		Run: lab.Order{
-			Seed: 8, Nodes: 3, Spares: 1, People: []string{"Ana"}, Key: "notes", Nothing: "0", Brief: true, FromMs: 900,
+			Seed: 8, Nodes: 3, Spares: 1, Key: "notes", Nothing: "0", Brief: true, FromMs: 900,
 			Words: map[string]lab.Verb{
 				"incr notes": {
 					Mark: "writes", Message: "note", Sentence: "{who} writes ten notes, one after another.",
 				},
 				"get notes": {Mark: "open", Message: "notes?", Sentence: "{who} opens her notes."},
 			},
-			Scenario: &world.Scenario{EndMs: 8200, Clients: [][]world.Step{{
-				{AtMs: 20, Do: "incr", Key: "notes", Times: 3, EachMs: 10},
-				{AtMs: 1500, Do: "incr", Key: "notes", Times: 10, EachMs: 10},
-				{AtMs: 7000, Do: "get", Key: "notes", Node: "4"},
-			}}},
+			Script:   script("Ana 20 incr notes x3/10", "Ana 1500 incr notes x10/10", "Ana 7000 get notes @4"),
+			Scenario: &world.Scenario{EndMs: 8200},
 		},
 		Configure: func(o *lab.Order, row, col int) {
 			// Row 0 enables a deliberate bug that replaces the voters in a single step.

@@ -1,7 +1,8 @@
 package experiments
 
 import (
-	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
+	"fmt"
+
 	"github.com/prakashpandey/vegadb/lab"
 	"github.com/prakashpandey/vegadb/sim/world"
 )
@@ -14,7 +15,7 @@ import (
 // simulated cluster run, watches the run, and then explores a table of variations. Run holds the
 // settings that all cells of the table share, and Configure adjusts them for one cell.
 //
-// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
 // ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
 // key. A run is legal if it violates none of VegaDB's guarantees.
 func partition() *Experiment {
@@ -34,7 +35,7 @@ func partition() *Experiment {
 		Tags:     []Tag{Product, Choice, Unsafe},
 		Cols:     []string{"2.4 s after the partition", "0.05 s after"},
 		Run: lab.Order{
-			Seed: 7, Nodes: 3, People: []string{"Ana", "Ben"}, Key: "price", FromMs: 90,
+			Seed: 7, Nodes: 3, Key: "price", FromMs: 90,
 			Words: map[string]lab.Verb{
 				"put price": {Mark: "set", Message: "{value}", Sentence: "{who} sets the price to {value}."},
 				"get price": {Mark: "look", Message: "price?", Sentence: "{who} wants the latest price."},
@@ -42,27 +43,19 @@ func partition() *Experiment {
 			Scenario: &world.Scenario{EndMs: 3400, Faults: []world.ScheduledFault{
 				{AtMs: 100, What: "isolate", Node: "1"},
 				// Without this pause, it would be a matter of luck whether node 1 steps down before
-				// the others elect a new leader.
-				{AtMs: 160, ForMs: 2320, What: "pause", Node: "1"},
+				// the others elect a new leader. It begins after an early read has timed out.
+				{AtMs: 560, ForMs: 1920, What: "pause", Node: "1"},
 			}},
 		},
 		Configure: func(o *lab.Order, row, col int) {
 			// The "local-read" bug makes the leader serve a linearizable read without checking that
 			// it still leads.
 			o.Bug = []string{"", "", "local-read"}[row]
-			o.Scenario.Clients = [][]world.Step{
-				{{AtMs: 20, Do: "put", Key: "price", Value: "10"}, {AtMs: 2400, Do: "put", Key: "price", Value: "12"}},
-				{
-					{AtMs: 70, Do: "get", Key: "price", Level: lincheck.Lease}, // acquires the lease
-					{
-						AtMs:  []int64{2500, 150}[col],
-						Do:    "get",
-						Key:   "price",
-						Node:  "1",
-						Level: []lincheck.Level{lincheck.Linearizable, lincheck.Lease, lincheck.Linearizable}[row],
-					},
-				},
-			}
+			// Only the second row uses a lease, which Ben's first read acquires. A leader keeps renewing
+			// its lease, and a renewal without a response would delay the reads of the other rows.
+			level := []string{"", " lease", ""}[row]
+			o.Script = script("Ana 20 put price 10", "Ben 70 get price"+level, "Ana 2400 put price 12",
+				fmt.Sprintf("Ben %d get price%s @1", []int{2500, 150}[col], level))
 		},
 		// Each finding lists the price that Ben reads, whether the run is legal, a short label, the
 		// tone, a title and the explanation.

@@ -1,7 +1,8 @@
 package experiments
 
 import (
-	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
+	"fmt"
+
 	"github.com/prakashpandey/vegadb/lab"
 	"github.com/prakashpandey/vegadb/sim/world"
 )
@@ -15,7 +16,7 @@ import (
 // simulated cluster run, watches the run, and then explores a table of variations. Run holds the
 // settings that all cells of the table share, and Configure adjusts them for one cell.
 //
-// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
 // ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
 // key. A run is legal if it violates none of VegaDB's guarantees.
 func readLevels() *Experiment {
@@ -39,7 +40,7 @@ func readLevels() *Experiment {
 		Tags: []Tag{Choice, Choice, Choice, Choice, Product},
 		Cols: []string{"Ben asks", "Ana asks"},
 		Run: lab.Order{
-			Seed: 7, Nodes: 3, People: []string{"Ana", "Ben"}, Key: "status", FromMs: 90,
+			Seed: 7, Nodes: 3, Key: "status", FromMs: 90,
 			Words: map[string]lab.Verb{
 				"put status": {Mark: "set", Message: "{value}", Sentence: "{who} sets the status to “{value}”."},
 				"get status": {Mark: "look", Message: "status?", Sentence: "{who} wants to see the status."},
@@ -50,25 +51,15 @@ func readLevels() *Experiment {
 			},
 		},
 		Configure: func(o *lab.Order, row, col int) {
-			home := world.Step{AtMs: 20, Do: "put", Key: "status", Value: "home"}
-			away := world.Step{AtMs: 200, Do: "put", Key: "status", Value: "away"}
-			early := world.Step{AtMs: 60, Do: "get", Key: "status"} // ensures that Ben has seen "home"
-			// This is the read under test, which tries the isolated node first. The levels
-			// correspond to the labels in Rows. AgeMs is the staleness limit, and applies only to
-			// the bounded level.
-			read := world.Step{AtMs: 400, Do: "get", Key: "status", Node: "2", AgeMs: 200,
-				Level: []lincheck.Level{
-					lincheck.Local, lincheck.Bounded, lincheck.Session, lincheck.Lease, lincheck.Linearizable,
-				}[row]}
-			if read.Level == lincheck.Lease {
-				early.Level = lincheck.Lease // The leader renews its lease only while the lease is in use.
+			level := []string{"local", "bounded age=200", "session", "lease", "linearizable"}[row]
+			// Ben's first read ensures that he has seen "home". The leader renews its lease only while
+			// the lease is in use, so that read must use it, too.
+			first := "Ben 60 get status"
+			if level == "lease" {
+				first += " lease"
 			}
-			// The first client is Ana, and the second is Ben. In column 1, Ana performs the read
-			// herself.
-			o.Scenario.Clients = [][]world.Step{{home, away}, {early, read}}
-			if col == 1 {
-				o.Scenario.Clients = [][]world.Step{{home, away, read}, {early}}
-			}
+			o.Script = script("Ana 20 put status home", first, "Ana 200 put status away",
+				fmt.Sprintf("%s 400 get status %s @2", []string{"Ben", "Ana"}[col], level))
 		},
 		// Each finding lists the value that is read, whether the run is legal, a short label, the
 		// tone, a title and the explanation.
@@ -78,7 +69,6 @@ func readLevels() *Experiment {
 					"Node 2 does not know that it is isolated, so it returns the value that it has. That " +
 						"is allowed, because the app accepts any replica."},
 				{"home", true, "instantly", "odd", "Ana does not see her own write.",
-
 					"She changed her status and was told “done”, but now sees “home” again. Users report " +
 						"this as a bug, yet it is exactly what “any replica” allows."},
 			}, {

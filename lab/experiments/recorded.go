@@ -24,9 +24,8 @@ type Recording struct {
 //go:embed recorded.json
 var recorded []byte
 
-// Recorded returns the runs that `go -C test/browser run ./learn` recorded. If VegaDB has changed
-// since then, a live run may differ in details, such as the winner of an election, but it has the
-// same outcome.
+// Recorded returns the runs that `go -C test/browser run ./learn` recorded. A test with the
+// simulator tag checks that they are up to date.
 func Recorded() (all Recordings) {
 	if err := json.Unmarshal(recorded, &all); err != nil {
 		panic(err)

@@ -13,7 +13,7 @@ import (
 // simulated cluster run, watches the run, and then explores a table of variations. Run holds the
 // settings that all cells of the table share, and Configure adjusts them for one cell.
 //
-// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
 // ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
 // key. A run is legal if it violates none of VegaDB's guarantees.
 func replication() *Experiment {
@@ -31,14 +31,13 @@ func replication() *Experiment {
 		Rows:     []string{"both other nodes", "one other node", "no other node"},
 		Cols:     []string{"the leader stays down", "the leader comes back"},
 		Run: lab.Order{
-			Seed: 7, Nodes: 3, People: []string{"Ana"}, Key: "note", Nothing: "no note",
+			Seed: 7, Nodes: 3, Key: "note", Nothing: "no note",
 			Words: map[string]lab.Verb{
 				"put note": {Mark: "save", Message: "{value}", Sentence: "{who} saves the note “{value}”."},
 				"get note": {Mark: "open", Message: "note?", Sentence: "{who} opens her notes."},
 			},
-			Scenario: &world.Scenario{EndMs: 4500, NoRetry: true, Clients: [][]world.Step{{
-				{AtMs: 20, Do: "put", Key: "note", Value: "milk"}, {AtMs: 3000, Do: "get", Key: "note"},
-			}}},
+			Script:   script("Ana 20 put note milk", "Ana 3000 get note"),
+			Scenario: &world.Scenario{EndMs: 4500, NoRetry: true},
 		},
 		Configure: func(o *lab.Order, row, col int) {
 			// The leader loses power 40 ms after Ana sends her note. Without ForMs, it stays down.

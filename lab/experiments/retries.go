@@ -13,7 +13,7 @@ import (
 // simulated cluster run, watches the run, and then explores a table of variations. Run holds the
 // settings that all cells of the table share, and Configure adjusts them for one cell.
 //
-// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
 // ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
 // key. A run is legal if it violates none of VegaDB's guarantees.
 func retries() *Experiment {
@@ -34,15 +34,15 @@ func retries() *Experiment {
 		Tags:     []Tag{Unsafe, Product, Choice},
 		Cols:     []string{"the reply is lost", "the request is lost"},
 		Run: lab.Order{
-			Seed: 7, Nodes: 3, People: []string{"Ana"}, Key: "likes", Nothing: "0",
+			Seed: 7, Nodes: 3, Key: "likes", Nothing: "0",
 			Words: map[string]lab.Verb{
 				"incr likes": {Mark: "tap ♥", Message: "+1", Sentence: "{who} taps ♥."},
 				"get likes":  {Mark: "look", Message: "likes?", Sentence: "{who} looks at the counter."},
 			},
+			Script: script("Ana 20 incr likes", "Ana 1200 get likes"),
 			Scenario: &world.Scenario{
-				EndMs:   1300,
-				Clients: [][]world.Step{{{AtMs: 20, Do: "incr", Key: "likes"}, {AtMs: 1200, Do: "get", Key: "likes"}}},
-				Faults:  []world.ScheduledFault{{AtMs: 10, ForMs: 250, Node: "leader"}},
+				EndMs:  1300,
+				Faults: []world.ScheduledFault{{AtMs: 10, ForMs: 250, Node: "leader"}},
 			},
 		},
 		Configure: func(o *lab.Order, row, col int) {

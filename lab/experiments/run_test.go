@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/lab"
 	"github.com/prakashpandey/vegadb/sim/world"
@@ -158,4 +159,15 @@ func (r run) shares(nodes int, at float64) (shares []int) {
 		shares = append(shares, number(r.card(node, at).Value))
 	}
 	return shares
+}
+
+// locked reports whether a node's card shows its account as locked at the given time.
+func (r run) locked(node int, at float64) bool {
+	return strings.HasSuffix(r.card(node, at).About, "locked")
+}
+
+// bothVoted reports whether the coordinator, node 1, received yes votes that both participants sent
+// within the first 35 ms.
+func bothVoted(r run) bool {
+	return r.arrived(2, 1, "yes", until(35)) && r.arrived(3, 1, "yes", until(35))
 }

@@ -25,12 +25,10 @@ func slowDisk() *Experiment {
 		Tags:     []Tag{Unsafe, Product},
 		Cols:     []string{"the leader's disk", "all three disks"},
 		Run: lab.Order{
-			Seed: 7, Nodes: 3, People: []string{"Ana"}, Key: "notes", Nothing: "0", Measure: "last wait",
-			Words: notes().Words,
-			Scenario: &world.Scenario{
-				EndMs:   14000,
-				Clients: [][]world.Step{{{AtMs: 20, Do: "incr", Key: "notes", Times: 44, EachMs: 300}}},
-			},
+			Seed: 7, Nodes: 3, Key: "notes", Nothing: "0", Measure: "last wait",
+			Words:    notes().Words,
+			Script:   script("Ana 20 incr notes x44/300"),
+			Scenario: &world.Scenario{EndMs: 14000},
 		},
 		Configure: func(o *lab.Order, row, col int) {
 			o.Bug = []string{"no-holds", ""}[row]

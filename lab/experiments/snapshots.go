@@ -1,6 +1,7 @@
 package experiments
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/lab"
@@ -15,7 +16,7 @@ import (
 // simulated cluster run, watches the run, and then explores a table of variations. Run holds the
 // settings that all cells of the table share, and Configure adjusts them for one cell.
 //
-// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
 // ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
 // key. A run is legal if it violates none of VegaDB's guarantees.
 func snapshots() *Experiment {
@@ -32,7 +33,7 @@ func snapshots() *Experiment {
 		Rows:     []string{"150 notes", "50 notes", "300 notes"},
 		Cols:     []string{"long notes", "short notes"},
 		Run: lab.Order{
-			Seed: 7, Nodes: 3, People: []string{"Ana"}, Nothing: "notes", Measure: "replayed",
+			Seed: 7, Nodes: 3, Key: "note", Nothing: "no note", Measure: "replayed",
 			Words: map[string]lab.Verb{
 				"put note": {Mark: "writes", Message: "note", Sentence: "{who} writes one note after another."},
 			},
@@ -42,18 +43,9 @@ func snapshots() *Experiment {
 			},
 		},
 		Configure: func(o *lab.Order, row, col int) {
-			// A long note has 200 bytes, and a short one has 20.
-			text := strings.Repeat("note ", []int{40, 4}[col])
-			o.Scenario.Clients = [][]world.Step{
-				{{
-					AtMs:   20,
-					Do:     "put",
-					Key:    "note",
-					Value:  text,
-					Times:  []int{150, 50, 300}[row],
-					EachMs: 20,
-				}},
-			}
+			// A long note has about 200 bytes, and a short one has 20.
+			text := []string{strings.Repeat("a long note to self ", 10), "a short note to self "}[col]
+			o.Script = script(fmt.Sprintf("Ana 20 put note %sx%d/20", text, []int{150, 50, 300}[row]))
 		},
 		// Each finding lists the number of replayed entries (or an upper bound), whether the run is
 		// legal, a short label, the tone, a title and the explanation.

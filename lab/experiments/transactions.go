@@ -17,7 +17,7 @@ import (
 // simulated cluster run, watches the run, and then explores a table of variations. Run holds the
 // settings that all cells of the table share, and Configure adjusts them for one cell.
 //
-// The scenario has one list of steps per client, and a list of faults. AtMs is a start time and
+// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
 // ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
 // key. A run is legal if it violates none of VegaDB's guarantees.
 func transactions() *Experiment {
@@ -38,20 +38,17 @@ func transactions() *Experiment {
 		Tags:     []Tag{Product, Unsafe, Unsafe},
 		Cols:     []string{"a FINISH is lost", "a PREPARE is lost"},
 		Run: lab.Order{
-			Seed: 7, Nodes: 3, People: []string{"Ana"}, Brief: true,
+			Seed: 7, Nodes: 3, Brief: true,
 			Words: map[string]lab.Verb{
 				// Words is keyed by operation and key. A transfer has no single key, hence the
 				// trailing space.
 				"transfer ": {Mark: "move 30", Message: "move 30", Sentence: "{who} moves 30 from savings to checking."},
 			},
+			Script: script("Ana 20 transfer 30", "Ana 3000 balances @2"),
 			Scenario: &world.Scenario{
 				EndMs:    3100,
 				NoRetry:  true,
 				Accounts: []world.Account{{Key: "savings", Value: "100"}, {Key: "checking", Value: "0"}},
-				Clients: [][]world.Step{{
-					{AtMs: 20, Do: "transfer", Value: "30"},
-					{AtMs: 3000, Do: "balances", Node: "2"},
-				}},
 				Faults: []world.ScheduledFault{
 					{AtMs: 10, What: "link", Node: "1", Peer: "3"},
 					{AtMs: 35, What: "power", Node: "1"},

@@ -6,4 +6,7 @@
 //	var runner labtest.Runner
 //	func TestMain(m *testing.M) { defer runner.Remove(); m.Run() }
 //	story := runner.Run(t, order)
+//
+// [Runner.Observe] also returns the run's events, and [Run.CheckCaptions] checks the story against
+// them. A new sentence in the narrator needs a rule in rules.go.
 package labtest

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"sync"
@@ -34,32 +35,47 @@ func (r *Runner) build() {
 	}
 }
 
-// Run executes an order in a new process and returns the story of the run. It fails the test on any
-// error, or if the run takes longer than a minute.
-func (r *Runner) Run(t testing.TB, o *lab.Order) *lab.Story {
-	t.Helper()
+// Execute executes an order in a new process, which may take at most a minute. If the simulator
+// rejects the order, the error is of type lab.Problems.
+func (r *Runner) Execute(ctx context.Context, o *lab.Order) (*Run, error) {
 	r.once.Do(r.build)
 	if r.err != nil {
-		t.Fatal(r.err)
+		return nil, r.err
 	}
 	order, err := json.Marshal(o)
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	var stderr bytes.Buffer
-	cmd := seeded.Command(ctx, 0, r.binaryPath(), string(order))
+	cmd := seeded.Command(ctx, 0, r.binaryPath(), "-events", string(order))
 	cmd.Stderr = &stderr
-	story := new(lab.Story)
 	stdout, err := cmd.Output()
-	if err == nil {
-		err = json.Unmarshal(stdout, story)
-	}
 	if err != nil {
-		t.Fatalf("the simulator failed on the order %s: %v\n%s", order, err, &stderr)
+		var rejected struct{ Problems lab.Problems }
+		if json.Unmarshal(stdout, &rejected) == nil && rejected.Problems != nil {
+			return nil, rejected.Problems
+		}
+		return nil, fmt.Errorf("the simulator failed on the order %s: %w\n%s", order, err, &stderr)
 	}
-	return story
+	return decodeRun(o, json.NewDecoder(bytes.NewReader(stdout)))
+}
+
+// Observe is like Execute, but fails the test on any error.
+func (r *Runner) Observe(t testing.TB, o *lab.Order) *Run {
+	t.Helper()
+	run, err := r.Execute(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return run
+}
+
+// Run is like Observe, but returns only the story.
+func (r *Runner) Run(t testing.TB, o *lab.Order) *lab.Story {
+	t.Helper()
+	return r.Observe(t, o).Story
 }
 
 // Remove deletes the simulator binary.

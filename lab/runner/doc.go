@@ -6,7 +6,10 @@
 // the scenario to run. It performs one run and prints a lab.Story, also in JSON, which contains the
 // run's events with their captions and a verdict on the results that the clients saw:
 //
-//	runner '{"seed":7,"nodes":3}' > story.json
+//	runner '{"seed":7,"nodes":3,"script":"Ana 20 put note milk"}' > story.json
+//
+// If the order is wrong, the command prints {"problems":[…]} instead (see lab.Problems), and exits
+// with status 1. With the flag -events, the story is followed by one line for each world.Event.
 //
 // An ordinary "go build" produces only a stub that prints an error. The real command must be built
 // by package seeded, whose patched Go runtime makes scheduling and time deterministic. It also

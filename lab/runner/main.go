@@ -4,6 +4,8 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
+	"flag"
 	"fmt"
 	"os"
 
@@ -17,23 +19,45 @@ import (
 // simulator (world.Run) requires.
 
 func main() {
-	// The last argument is the order, a JSON description of the run.
-	if err := run(os.Args[len(os.Args)-1]); err != nil {
+	events := flag.Bool("events", false, "also print the events of the run")
+	flag.Parse()
+	out := json.NewEncoder(os.Stdout)
+	if err := run(flag.Arg(0), *events, out); err != nil {
+		if problems, ok := errors.AsType[lab.Problems](err); ok {
+			_ = out.Encode(map[string]lab.Problems{"problems": problems}) // the error is also printed below
+		}
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
 // run performs the simulation described by order, a lab.Order in JSON, and writes the resulting
-// story to standard output.
-func run(order string) error {
-	var o lab.Order
-	if err := json.Unmarshal([]byte(order), &o); err != nil {
-		return fmt.Errorf("cannot parse the order: %w", err)
-	}
-	s, err := lab.Run(&o, world.Run)
+// story to out, optionally followed by the events.
+func run(order string, withEvents bool, out *json.Encoder) error {
+	o, err := lab.ParseOrder(order)
 	if err != nil {
 		return err
 	}
-	return json.NewEncoder(os.Stdout).Encode(s)
+	var events []world.Event
+	story, err := lab.Run(o, func(c world.Config) *world.Result {
+		r := world.Run(c)
+		events = r.Events
+		return r
+	})
+	if err != nil {
+		return err
+	}
+	if err := out.Encode(story); err != nil || !withEvents {
+		return err
+	}
+	for _, e := range events {
+		typed := struct {
+			world.Event
+			Type string
+		}{e, fmt.Sprintf("%T", e.What)}
+		if err := out.Encode(typed); err != nil {
+			return err
+		}
+	}
+	return nil
 }

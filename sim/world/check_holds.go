@@ -73,9 +73,7 @@ func (m *machine) checkVerdict(v fitness.Verdict) {
 	}
 	w := m.w
 	w.countEvent("held back: " + v.Cause.String())
-	if w.observer != nil {
-		w.observer.add(m.number, HeldBack{v.Cause.String()})
-	}
+	w.observer.add(m.number, HeldBack{v.Cause})
 	if !w.disturbed {
 		w.fail("a cluster without faults holds node %d back: %v, %+v", m.number, v.Cause, v.Evidence)
 	}

@@ -240,6 +240,7 @@ var cutPath = simnet.Path{Cut: true}
 
 // announce logs and counts a fault that is injected into m.
 func (w *World) announce(fault string, m *machine) {
+	w.observer.add(m.number, Fault{Name: fault})
 	w.log.Info("FAULT "+fault, "machine", m.number)
 	w.countFault(fault)
 }

@@ -4,9 +4,7 @@ package world
 
 import (
 	"cmp"
-	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
@@ -67,9 +65,9 @@ func (o *observer) now() time.Duration {
 }
 
 // add records an event at the current time. place is the number of the node or client, or 0 for the
-// whole cluster.
+// whole cluster. o may be nil.
 func (o *observer) add(place int, what any) {
-	if len(o.events) < maxEvents {
+	if o != nil && len(o.events) < maxEvents {
 		o.events = append(o.events, Event{o.now(), place, what})
 	}
 }
@@ -108,25 +106,6 @@ func (o *observer) caller() *observedNode {
 	return nil
 }
 
-// logged records an event if r reports a new phase, a random fault or a halted replica. o may be
-// nil.
-func (o *observer) logged(r *slog.Record) {
-	if o == nil {
-		return
-	}
-	if strings.HasPrefix(r.Message, "a replica has halted") {
-		o.add(o.caller().place, Halted{})
-	}
-	switch kind, name, _ := strings.Cut(r.Message, " "); kind {
-	case "PHASE":
-		o.add(0, Phase(name))
-	case "FAULT":
-		if machine := attribute(r, "machine"); machine.Kind() == slog.KindInt64 {
-			o.add(int(machine.Int64()), Fault{Name: name})
-		}
-	}
-}
-
 // all returns the recorded events, including the clients' calls and returns. It is called after the
 // run. o may be nil.
 func (o *observer) all() []Event {
@@ -141,7 +120,7 @@ func (o *observer) all() []Event {
 			continue
 		}
 		place := FirstClient + op.Client
-		o.events = append(o.events, Event{time.Duration(op.Call), place, Call(op)})
+		o.events = append(o.events, Event{time.Duration(op.Call), place, Call{Op: op}})
 		if op.Return != lincheck.Open {
 			o.events = append(o.events, Event{time.Duration(op.Return), place, Return(op)})
 		}

@@ -4,11 +4,11 @@ package world
 
 import (
 	"bytes"
+	"fmt"
 	"math"
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -163,9 +163,8 @@ func (o *observer) response(conn *clientConn, frame []byte) *Message {
 		sum, _ := wire.DecodeInt(reply.Body)
 		r.Value = strconv.FormatInt(sum, 10)
 	case req.Op == wire.OpCommand:
-		if text, _ := readPlain(resp.NewReplyReader(bytes.NewReader(reply.Body))); strings.HasPrefix(text, "[") {
-			// Show an array of balances, such as "[70 30]", as "70 + 30".
-			r.Value = strings.ReplaceAll(strings.Trim(text, "[]"), " ", " + ")
+		if v, _ := resp.NewReplyReader(bytes.NewReader(reply.Body)).ReadValue(); len(v.Elements) == 2 {
+			r.Value = fmt.Sprintf("%s + %s", v.Elements[0].Bulk, v.Elements[1].Bulk) // the two balances
 		}
 	case req.Op == wire.OpGet:
 		if req.flags&wire.GetMeta != 0 {

@@ -3,6 +3,7 @@ package world
 import (
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
@@ -23,11 +24,18 @@ type (
 	// Phase marks the start of a phase of the run. The phase in which a scenario plays is named
 	// "scenario".
 	Phase string
-	// Fault marks the start or end of a fault. Peer and Ends are set only for faults in a scenario.
+	// Fault marks the start or end of a fault. Only Name is set for a random fault.
 	Fault struct {
-		Name string
-		Peer int
-		Ends bool
+		Name  string
+		Index int // position in Scenario.Faults
+		Peer  int
+		Ends  bool
+	}
+	// FaultFailed reports that a scenario's fault could not be injected, which is a mistake in the
+	// scenario rather than a bug in VegaDB.
+	FaultFailed struct {
+		Index  int // position in Scenario.Faults
+		Reason string
 	}
 	// Process reports that a node's process has started or exited.
 	Process struct{ Up bool }
@@ -40,11 +48,13 @@ type (
 	}
 	// Halted reports that a replica has halted because its log conflicts with its leader's.
 	Halted struct{}
-	// HeldBack reports that a node has begun to decline leadership. Cause names a fitness.Cause.
-	HeldBack struct{ Cause string }
-	// Snapshot reports that a node in a scenario has written a snapshot of its partition. The value
-	// is the snapshot's log index.
-	Snapshot uint64
+	// HeldBack reports that a node has begun to decline leadership.
+	HeldBack struct{ Cause fitness.Cause }
+	// Snapshot reports that a node in a scenario has stored a new snapshot of its partition.
+	Snapshot struct {
+		Index    uint64
+		Received bool // whether it came from the leader
+	}
 )
 
 // These events concern the partitions' Raft groups.
@@ -135,10 +145,19 @@ type (
 
 // These events concern clients.
 type (
-	// Call marks the start of an operation, and Return marks its completion, after any retries.
-	Call   lincheck.Op
+	// Call marks the start of an operation. In a scenario, the operation belongs to Step, and
+	// Repetition counts the step's earlier operations.
+	Call struct {
+		Op         lincheck.Op
+		Step       Step
+		Repetition int
+	}
+	// Return marks the completion of an operation, after any retries.
 	Return lincheck.Op
 	// Timeout reports that a scenario's client did not receive a response within [ClientTimeout].
 	// The value is the node that failed to respond.
 	Timeout int
+	// Skipped reports that a scenario's client has stopped because it did not get a lock. The value
+	// is the number of operations that it leaves out.
+	Skipped int
 )

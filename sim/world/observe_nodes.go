@@ -25,6 +25,7 @@ type observedNode struct {
 	place    int
 	run      *processRun
 	ready    bool
+	halted   bool       // whether any of its replicas has halted
 	replicas []Replica  // indexed by group
 	unsynced []unsynced // oldest first
 	applying Applied
@@ -100,6 +101,10 @@ func (o *observer) Worked(h *raftgroup.Host, records []wal.Record, log raftgroup
 			if id, ok := st.Conf.Node(st.Replica); ok {
 				o.places[id] = n.place
 			}
+		}
+		if st.Halted && !n.halted {
+			n.halted = true
+			o.add(n.place, Halted{})
 		}
 		n.replicas[group] = n.state(previous.Group, &st)
 		if n.replicas[group] != previous && group > 0 {

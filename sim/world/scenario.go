@@ -3,7 +3,6 @@ package world
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
@@ -22,10 +21,14 @@ import (
 // A run with a scenario continues after a guarantee has been violated, so that its events also show
 // the consequences. The checks cover only what happens before EndMs: faults are not healed and keys
 // are not read back afterwards.
+//
+// Faults may overlap. A machine, a disk or a network path recovers when the last fault that affects
+// it ends. A client that does not get a lock skips its remaining steps.
+//
+// The simulator assumes that a scenario is valid. Package lab checks the scenarios that it builds.
 type Scenario struct {
-	Clients [][]Step         `json:"clients"`
-	Faults  []ScheduledFault `json:"faults,omitempty"`
-	EndMs   int64            `json:"endMs"`
+	Faults []ScheduledFault `json:"faults,omitempty"`
+	EndMs  int64            `json:"endMs,omitempty"`
 	// If NoRetry is set, a client does not retry a write that receives no reply, and reports an
 	// unknown outcome instead.
 	NoRetry bool `json:"noRetry,omitempty"`
@@ -35,8 +38,9 @@ type Scenario struct {
 	Accounts []Account `json:"accounts,omitempty"`
 
 	// These fields are not encoded, because package lab stores them separately in its links.
-	Spares int    `json:"-"` // number of additional machines that may join later
-	Fsync  string `json:"-"` // always (the default), everysec or never
+	Clients [][]Step `json:"-"`
+	Spares  int      `json:"-"` // number of additional machines that may join later
+	Fsync   string   `json:"-"` // always (the default), everysec or never
 }
 
 // An Account is a key that holds a number.
@@ -49,22 +53,26 @@ type Account struct {
 func (sc *Scenario) Partitions() int { return 1 + len(sc.Accounts) }
 
 // A Step is one client operation. It starts at AtMs, or when the client's previous operation
-// completes if that is later.
+// completes if that is later. Besides get, put, incr and delete, the operations are:
+//
+//   - "swap", a put that succeeds only if the key still has the version that the client last saw.
+//   - "lock", a put that succeeds only if the key does not exist.
+//   - "transfer", which moves Value from the first account to the second.
+//   - "balances", which reads both accounts.
 type Step struct {
-	AtMs  int64          `json:"at"`
-	Do    string         `json:"do"` // one of Operations
-	Key   string         `json:"key"`
-	Value string         `json:"value,omitempty"`
-	Level lincheck.Level `json:"level,omitempty"` // consistency level of a get
-	AgeMs int64          `json:"age,omitempty"`   // maximum age for a bounded get; defaults to 1 s
+	AtMs  int64
+	Do    string
+	Key   string
+	Value string
+	Level lincheck.Level // consistency level of a get
+	AgeMs int64          // maximum age for a bounded get; defaults to 1 s
 
-	// Node is the node that the first attempt is sent to: a number, "leader" or "follower". If it
-	// is empty, the client chooses.
-	Node string `json:"node,omitempty"`
+	// Node is the node that the first attempt is sent to. If it is zero, the client chooses.
+	Node int
 
-	TTLMs  int64 `json:"ttl,omitempty"`   // lifetime of a lock; defaults to 1 s
-	Times  int   `json:"times,omitempty"` // how many times to run the step; defaults to 1
-	EachMs int64 `json:"each,omitempty"`  // minimum interval between the starts of those runs
+	TTLMs  int64 // lifetime of a lock; defaults to 1 s
+	Times  int   // how many times to run the step; defaults to 1
+	EachMs int64 // minimum interval between the starts of those runs
 }
 
 // A ScheduledFault is a fault in a scenario. It starts at AtMs and lasts for ForMs.
@@ -86,18 +94,16 @@ type ScheduledFault struct {
 	// Text is used by the "flip" fault, which searches for it in the node's log and flips the
 	// lowest bit of its last byte.
 	Text string `json:"text,omitempty"`
-}
 
-// NoFlip appears in a line of Result.Broken if a "flip" fault did not find its text. It is followed
-// by the reason.
-const NoFlip = "no bit flips: "
+	index int // position in Scenario.Faults; set during the run
+}
 
 // ClientTimeout is how long a scenario's client waits for a reply before its connection is reset.
 const ClientTimeout = 400 * time.Millisecond
 
-// nodeNumber returns the number of the node that name refers to, or 0 if there is none. The names
+// NodeNumber returns the number of the node that name refers to, or 0 if there is none. The names
 // "leader" and "follower" refer to the roles at the start of the scenario.
-func nodeNumber(name string) int {
+func NodeNumber(name string) int {
 	switch name {
 	case "leader":
 		return 1
@@ -108,16 +114,12 @@ func nodeNumber(name string) int {
 	return i
 }
 
-// Script returns the steps of the given client, with each repeated Step expanded into individual
-// steps.
-func (sc *Scenario) Script(client int) (all []Step) {
-	for _, st := range sc.Clients[client] {
-		for range max(st.Times, 1) {
-			all = append(all, st)
-			st.AtMs += st.EachMs
-		}
+// CountOperations returns the number of operations that steps perform, including repetitions.
+func CountOperations(steps []Step) (n int) {
+	for _, st := range steps {
+		n += max(st.Times, 1)
 	}
-	return all
+	return n
 }
 
 // FaultKinds returns the valid values of ScheduledFault.What.
@@ -130,23 +132,14 @@ func FaultKinds() []string {
 	}
 }
 
-// Operations returns the valid values of Step.Do. Besides get, put, incr and delete, they are:
-//
-//   - "swap", a put that succeeds only if the key still has the version that the client last saw.
-//   - "lock", a put that succeeds only if the key does not exist.
-//   - "transfer", which moves Value from the first account to the second.
-//   - "balances", which reads both accounts.
-func Operations() []string {
-	return []string{"get", "put", "incr", "delete", "swap", "lock", "transfer", "balances"}
-}
-
 // Reads reports whether the step is read-only.
 func (st *Step) Reads() bool { return st.Do == "get" || st.Do == "balances" }
 
-// usesAccounts reports whether the step uses both accounts.
-func (st *Step) usesAccounts() bool { return st.Do == "transfer" || st.Do == "balances" }
+// UsesAccounts reports whether the step uses both accounts.
+func (st *Step) UsesAccounts() bool { return st.Do == "transfer" || st.Do == "balances" }
 
-func (sc *Scenario) checkAccounts(nodes int) error {
+// CheckAccounts returns an error if the accounts do not fit a cluster with the given number of nodes.
+func (sc *Scenario) CheckAccounts(nodes int) error {
 	if len(sc.Accounts) == 0 {
 		return nil
 	}
@@ -154,65 +147,13 @@ func (sc *Scenario) checkAccounts(nodes int) error {
 		return errors.New("a scenario with accounts needs exactly two accounts and at least three nodes")
 	}
 	for i, account := range sc.Accounts {
+		if _, err := strconv.Atoi(account.Value); err != nil {
+			return fmt.Errorf("the balance of the account %q is not a whole number", account.Key)
+		}
 		// The partitions divide the slots into equal ranges, so this computes the key's partition.
 		if int(ring.Slot([]byte(account.Key)))*sc.Partitions()/ring.Slots != i+1 {
 			return fmt.Errorf("the account %q is not in partition %d", account.Key, i+1)
 		}
-	}
-	return nil
-}
-
-// Check returns an error if the scenario is not valid for a cluster with the given number of nodes.
-func (sc *Scenario) Check(nodes int) error {
-	if !slices.Contains([]string{"", "always", "everysec", "never"}, sc.Fsync) {
-		return fmt.Errorf("unknown fsync policy %q; use always, everysec or never", sc.Fsync)
-	}
-	machines := nodes + sc.Spares
-	for _, st := range slices.Concat(sc.Clients...) {
-		if err := st.check(machines, sc.Accounts); err != nil {
-			return err
-		}
-	}
-	for _, f := range sc.Faults {
-		if err := f.check(machines); err != nil {
-			return err
-		}
-	}
-	return sc.checkAccounts(nodes)
-}
-
-// isNode reports whether name refers to a node, given the number of machines.
-func isNode(name string, machines int) bool {
-	return nodeNumber(name) >= 1 && nodeNumber(name) <= machines
-}
-
-func (st *Step) check(machines int, accounts []Account) error {
-	switch {
-	case !slices.Contains(Operations(), st.Do):
-		return fmt.Errorf("unknown operation %q; choose one of %v", st.Do, Operations())
-	case st.usesAccounts() && len(accounts) == 0:
-		return fmt.Errorf("the operation %q needs accounts", st.Do)
-	case st.Node != "" && !isNode(st.Node, machines):
-		return fmt.Errorf("there is no node %q", st.Node)
-	case min(st.AtMs, st.EachMs, st.AgeMs) < 0:
-		return fmt.Errorf("the operation %q on %q has a negative time", st.Do, st.Key)
-	}
-	return nil
-}
-
-func (f *ScheduledFault) check(machines int) error {
-	hasPeer := f.What == "link" || f.What == "split" || f.Peer != ""
-	switch {
-	case !slices.Contains(FaultKinds(), f.What):
-		return fmt.Errorf("unknown fault %q; choose one of %v", f.What, FaultKinds())
-	case f.AtMs < 0 || f.ForMs < 0:
-		return fmt.Errorf("the fault %q has a negative start time or duration", f.What)
-	case f.Finish && (f.What != "link" || f.ForMs != 0):
-		return errors.New("only a link fault without a duration can wait for a FINISH")
-	case f.Node != "all" && !isNode(f.Node, machines):
-		return fmt.Errorf("the fault %q at %d ms: there is no node %q, only 1 to %d", f.What, f.AtMs, f.Node, machines)
-	case hasPeer && !isNode(f.Peer, machines):
-		return fmt.Errorf("the fault %q at %d ms needs a second node, from 1 to %d", f.What, f.AtMs, machines)
 	}
 	return nil
 }

@@ -51,34 +51,51 @@ func (p *scenarioClient) Begin(context.Context, string, string) func(client.Outc
 // FirstAddress returns the address to use for the first attempt of the current step, or "" to let
 // the client choose.
 func (p *scenarioClient) FirstAddress() string {
-	if m := p.s.machines(p.step.Node); m != nil && p.attempt == nil {
-		return m[0].at(clientPort)
+	if p.step.Node != 0 && p.attempt == nil {
+		return p.s.w.machines[p.step.Node-1].at(clientPort)
 	}
 	return ""
 }
 
 // run executes the client's steps. If it fails to acquire a lock, it skips the remaining steps.
 func (p *scenarioClient) run() {
-	for _, st := range p.s.Script(p.index) {
-		time.Sleep(p.s.until(st.AtMs))
-		if p.s.until(p.s.EndMs) <= 0 {
-			return
-		}
-		p.step = st
-		op := p.operation()
-		p.s.w.observer.add(FirstClient+p.index, Call(op))
-		op.Reply = p.execute(op)
-		p.s.w.observer.add(FirstClient+p.index, Return(op))
-		p.step = (Step{})
-		p.attempt = nil
-		// For a lock step, Found reports whether the lock was acquired.
-		if st.Do == "lock" && !op.Found {
-			return
-		}
-		if op.Outcome == lincheck.OK {
-			p.versions[op.Key] = op.Version
+	steps := p.s.Clients[p.index]
+	remaining := CountOperations(steps)
+	for _, st := range steps {
+		for i := range max(st.Times, 1) {
+			time.Sleep(p.s.until(st.AtMs + int64(i)*st.EachMs))
+			if p.s.until(p.s.EndMs) <= 0 {
+				return
+			}
+			op := p.perform(st, i)
+			remaining--
+			// For a lock step, Found reports whether the lock was acquired.
+			if st.Do == "lock" && !op.Found && remaining > 0 {
+				p.s.w.observer.add(FirstClient+p.index, Skipped(remaining))
+				return
+			}
 		}
 	}
+}
+
+// perform executes one operation of a step, and reports it to the observer.
+func (p *scenarioClient) perform(st Step, repetition int) lincheck.Op {
+	p.step = st
+	op := p.operation()
+	p.s.w.observer.add(FirstClient+p.index, Call{op, st, repetition})
+	op.Reply = p.execute(op)
+	p.s.w.observer.add(FirstClient+p.index, Return(op))
+	p.step = Step{}
+	p.attempt = nil
+	switch {
+	case op.Outcome != lincheck.OK:
+	case op.Kind == lincheck.CompareAndPut && !op.Found: // the client has not seen the other value
+	case op.Kind == lincheck.Delete:
+		delete(p.versions, op.Key)
+	default:
+		p.versions[op.Key] = op.Version
+	}
+	return op
 }
 
 // operation converts the current step to an operation of the history checker.
@@ -118,7 +135,7 @@ func (p *scenarioClient) execute(op lincheck.Op) lincheck.Reply {
 	p.cancelStep = cancel
 	store := checker.Store(p.client)
 	switch {
-	case p.step.usesAccounts():
+	case p.step.UsesAccounts():
 		return p.useAccounts(ctx)
 	case p.step.Do == "lock":
 		return p.lock(ctx)
@@ -141,7 +158,7 @@ func (p *scenarioClient) lock(ctx context.Context) lincheck.Reply {
 	version, err := p.client.Put(ctx, p.step.Key, []byte(p.step.Value),
 		client.IfAbsent(), client.WithTTL(milliseconds(cmp.Or(p.step.TTLMs, 1000))))
 	if err != nil && !errors.Is(err, client.ErrAlreadyExists) {
-		return lincheck.Reply{Outcome: lincheck.Unknown}
+		return checker.Failed(err)
 	}
 	return lincheck.Reply{Outcome: lincheck.OK, Found: err == nil, Version: version}
 }

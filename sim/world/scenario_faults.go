@@ -4,7 +4,6 @@ package world
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -16,28 +15,54 @@ import (
 // This file injects the faults of a scenario, which is a run that follows a script instead of
 // random choices. FaultKinds lists the kinds of faults.
 
+// activeFault identifies a kind of fault on one machine.
+type activeFault struct {
+	m    *machine
+	what string
+}
+
+// notJoined is treated like a fault that keeps a spare machine down until it joins.
+const notJoined = "not joined"
+
+// has reports whether a fault of any of the given kinds affects m.
+func (s *scenarioRun) has(m *machine, kinds ...string) bool {
+	return slices.ContainsFunc(kinds, func(what string) bool { return s.active[activeFault{m, what}] > 0 })
+}
+
 // begin injects f immediately and schedules its end.
 func (s *scenarioRun) begin(f ScheduledFault) {
 	o := s.w.observer
+	event := Fault{Name: f.What, Index: f.index, Peer: NodeNumber(f.Peer)}
 	for _, m := range s.machines(f.Node) {
 		s.w.log.Info("scheduled fault", "what", f.What, "machine", m.number)
-		o.add(m.number, Fault{Name: f.What, Peer: nodeNumber(f.Peer)})
+		o.add(m.number, event)
+		s.active[activeFault{m, f.What}]++
 		end := s.injectFault(f, m)
 		o.processes()
 		if f.ForMs == 0 {
 			continue
 		}
 		time.AfterFunc(milliseconds(f.ForMs), func() {
-			o.add(m.number, Fault{Name: f.What, Peer: nodeNumber(f.Peer), Ends: true})
+			ended := event
+			ended.Ends = true
+			o.add(m.number, ended)
+			s.active[activeFault{m, f.What}]--
 			end()
 			o.processes()
 		})
 	}
 }
 
-// injectFault injects f into one machine, and returns a function that ends the fault.
+// injectFault injects f into one machine, and returns a function to call when the fault has ended.
 func (s *scenarioRun) injectFault(f ScheduledFault, m *machine) (end func()) {
-	duration := milliseconds(cmp.Or(f.ForMs, s.EndMs))
+	// afterLast returns a function that calls undo unless another fault of the same kind remains.
+	afterLast := func(undo func()) func() {
+		return func() {
+			if !s.has(m, f.What) {
+				undo()
+			}
+		}
+	}
 	switch f.What {
 	case "replies", "requests":
 		return s.cutClients(m, f.What == "requests")
@@ -50,36 +75,54 @@ func (s *scenarioRun) injectFault(f ScheduledFault, m *machine) (end func()) {
 	case "power":
 		m.disk.mem = m.disk.mem.CutPower(nil) // lose all unsynced data, instead of a random subset
 		m.cutPower()
-		return func() {
-			s.w.net.Start(m.address) // the machine's network comes up before its node starts
-			time.Sleep(time.Duration(m.number) * startInterval)
-			m.start()
-			for _, p := range s.clients { // otherwise their next request would use the dead connection
-				s.w.net.Reset(p.address, m.address)
-			}
-		}
+		return afterLast(func() { s.restorePower(m) })
 	case "kill":
 		m.kill()
-		return m.start
+		return func() { s.revive(m) }
 	case "flip":
 		m.kill()
 		if err := m.disk.flipText(f.Text); err != nil {
-			s.w.fail("node %d: %s%v", m.number, NoFlip, err)
+			s.w.observer.add(m.number, FaultFailed{f.index, err.Error()})
 		}
-		return m.start
+		return func() { s.revive(m) }
 	case "pause":
-		m.pause(duration)
+		if m.running != nil {
+			m.stopGoroutines()
+		}
+		return func() { s.revive(m) }
 	case "stall":
-		m.disk.stallUntil = time.Now().Add(duration)
+		return afterLast(m.disk.hang(false))
 	case "slow":
-		return m.disk.delay(100 * time.Millisecond)
+		return afterLast(m.disk.delay(100 * time.Millisecond))
 	case "join":
-		m.start()
+		delete(s.active, activeFault{m, notJoined})
+		s.revive(m)
 	case "remove":
 		// Ignore the error, because a rejected request has no effect.
 		go func() { _ = s.w.operator.request(wire.AdminRequest{Op: wire.AdminRemove, Node: m.id}) }()
 	}
 	return func() {}
+}
+
+// revive starts or resumes the node on m, unless a fault still keeps it from running.
+func (s *scenarioRun) revive(m *machine) {
+	switch {
+	case s.has(m, "power", "kill", "flip", "pause", notJoined):
+	case m.running == nil:
+		m.start()
+	case m.running.paused:
+		m.resume()
+	}
+}
+
+// restorePower boots a machine.
+func (s *scenarioRun) restorePower(m *machine) {
+	s.w.net.Start(m.address) // the machine's network comes up before its node starts
+	time.Sleep(time.Duration(m.number) * startInterval)
+	s.revive(m)
+	for _, p := range s.clients { // otherwise their next request would use the dead connection
+		s.w.net.Reset(p.address, m.address)
+	}
 }
 
 // cutClients cuts the network paths between all clients and m, in one direction.

@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
 const (
@@ -32,17 +34,24 @@ type scenarioRun struct {
 	*Scenario
 	w       *World
 	clients []*scenarioClient
-	voters  []int             // the partition's current voters
-	armed   []ScheduledFault  // faults waiting for a voter change or a FINISH
-	swap    chan struct{}     // signals a voter change; has capacity 1
-	cuts    map[[2]string]int // number of faults that cut the path between each pair of addresses
+	voters  []int               // the partition's current voters
+	armed   []ScheduledFault    // faults waiting for a voter change or a FINISH
+	swap    chan struct{}       // signals a voter change; has capacity 1
+	cuts    map[[2]string]int   // number of faults that cut the path between each pair of addresses
+	active  map[activeFault]int // number of faults of each kind on each machine
 }
 
 func milliseconds(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
 // play runs the configured scenario.
 func (w *World) play() {
-	s := &scenarioRun{Scenario: w.cfg.Scenario, w: w, cuts: map[[2]string]int{}, swap: make(chan struct{}, 1)}
+	s := &scenarioRun{
+		Scenario: w.cfg.Scenario,
+		w:        w,
+		cuts:     map[[2]string]int{},
+		active:   map[activeFault]int{},
+		swap:     make(chan struct{}, 1),
+	}
 	w.scenario = s
 	w.disturbed = len(s.Faults) > 0
 	if err := s.prepare(); err != nil {
@@ -91,6 +100,7 @@ func (s *scenarioRun) prepare() error {
 	}
 	for range s.Spares {
 		w.addMachine()
+		s.active[activeFault{w.machines[len(w.machines)-1], notJoined}] = 1
 	}
 	time.Sleep(s.until(0))
 	// first holds node 1's replicas by group, and group 1 is partition 0.
@@ -120,12 +130,12 @@ func (s *scenarioRun) setupTime() time.Duration {
 // runFaults injects the scenario's faults on schedule, and returns when the scenario ends. A fault
 // has no effect on the run before its start time.
 func (s *scenarioRun) runFaults() {
-	faults := slices.SortedStableFunc(slices.Values(s.Faults),
-		func(a, b ScheduledFault) int { return cmp.Compare(a.AtMs, b.AtMs) })
+	faults := slices.Clone(s.Faults)
+	for i := range faults {
+		faults[i].index = i
+	}
+	slices.SortStableFunc(faults, func(a, b ScheduledFault) int { return cmp.Compare(a.AtMs, b.AtMs) })
 	for _, f := range faults {
-		if f.AtMs >= s.EndMs {
-			break
-		}
 		s.await(f.AtMs)
 		if f.Swap || f.Finish {
 			s.armed = append(s.armed, f)
@@ -173,17 +183,18 @@ func (s *scenarioRun) configure(m *machine, c vegadb.Config) vegadb.Config {
 	// This overrides the small sizes that other runs use, so that a returning follower receives log
 	// entries rather than a snapshot.
 	c.Machine.Adjust = func(o *node.Options) {
+		o.Cluster.OnVerdict = m.checkVerdict
 		o.Cluster.KeepLeaders = true
 		o.Cluster.CPUTime = nil   // the real CPU time would differ between runs
 		o.Cluster.NoProbes = true // probes would appear as reads in the diagram
 	}
 	c.Machine.FS = vfs.Inject(c.Machine.FS, func(op vfs.Op) error {
-		// A snapshot is complete when it is renamed into place. Record an event for each snapshot
-		// of group 1.
-		if op.Kind == vfs.OpRename {
+		// A snapshot is complete when its temporary file is renamed. Record an event for each snapshot
+		// of group 1. The temporary name of a received snapshot has an additional tag.
+		if name, isTemporary := strings.CutSuffix(path.Base(op.Name), ".tmp"); isTemporary && op.Kind == vfs.OpRename {
 			var index uint64
-			if _, err := fmt.Sscanf(path.Base(op.Name), "p00001-%d", &index); err == nil {
-				s.w.observer.add(m.number, Snapshot(index))
+			if _, err := fmt.Sscanf(name, "p00001-%d", &index); err == nil {
+				s.w.observer.add(m.number, Snapshot{index, name != snapshot.FileName(1, index)})
 			}
 		}
 		return nil
@@ -205,7 +216,7 @@ func (s *scenarioRun) fatal(m *machine, err error) {
 
 // machines returns the machines that a node name in the scenario refers to.
 func (s *scenarioRun) machines(name string) []*machine {
-	switch at := nodeNumber(name); {
+	switch at := NodeNumber(name); {
 	case name == "all":
 		return s.w.machines
 	case at > 0:

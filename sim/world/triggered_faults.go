@@ -102,6 +102,7 @@ func (v *txnChecker) reached(step triggerStep) {
 	delay := time.Duration(w.faultRand.IntN(2) * w.faultRand.IntN(int(time.Millisecond)))
 	w.later(delay, func() {
 		if victim != nil && !victim.gone {
+			w.observer.add(victim.number, Fault{Name: t.name})
 			w.log.Info("FAULT "+t.name, "machine", victim.number, "step", step)
 			w.countFault("a trap " + string(step))
 			t.inject(w, victim)

@@ -261,8 +261,11 @@ func (w *World) stop() {
 	w.net.Close()
 }
 
-// phase logs the start of a phase of the run.
-func (w *World) phase(name string) { w.log.Info("PHASE " + name) }
+// phase announces the start of a phase of the run.
+func (w *World) phase(name string) {
+	w.observer.add(0, Phase(name))
+	w.log.Info("PHASE " + name)
+}
 
 // liveness returns a context for operations that must succeed once there are no faults. It times
 // out after Config.LivenessMs.
@@ -327,7 +330,6 @@ func (l *logHandler) Enabled(_ context.Context, level slog.Level) bool {
 
 func (l *logHandler) Handle(_ context.Context, r slog.Record) error {
 	defer seeded.IgnoreClockReads(false)
-	l.w.observer.logged(&r)
 	l.w.countAutoSplit(&r)
 	if attribute(&r, "reason").String() == "buffer_limit" {
 		l.w.buffersRanOut = true

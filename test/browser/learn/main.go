@@ -1,7 +1,6 @@
-// Command learn generates the lessons in lab/lessons from the laboratory, the teaching website that
-// runs VegaDB's simulator in a browser. It plays each of the laboratory's experiments in a headless
-// browser, and writes a Markdown page and an SVG copy of the diagram. It also records the runs
-// behind these diagrams for package experiments.
+// Command learn records the first run of each of the laboratory's experiments, and generates the
+// lessons in lab/lessons from those recordings. A lesson is a Markdown page with an SVG copy of the
+// diagram, which a headless browser draws. The command requires Linux.
 //
 //	go -C test/browser run ./learn
 package main
@@ -10,6 +9,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"net"
 	"os"
@@ -25,6 +25,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/theme"
 	"github.com/prakashpandey/vegadb/lab"
 	"github.com/prakashpandey/vegadb/lab/experiments"
+	"github.com/prakashpandey/vegadb/lab/labtest"
 	"github.com/prakashpandey/vegadb/lab/site"
 )
 
@@ -36,7 +37,11 @@ const (
 	recorded = "lab/experiments/recorded.json"
 )
 
+var screenshot = flag.Bool("screenshot", false, "also retake the README's screenshot, which compiles the simulator "+
+	"to WebAssembly")
+
 func main() {
+	flag.Parse()
 	if err := run(context.Background()); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
@@ -52,10 +57,17 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	// Build the site without recordings, so that the page simulates the first run of each
-	// experiment.
-	if err := errors.Join(site.WritePage(dir, nil), site.WriteSimulator(ctx, dir, os.Stderr)); err != nil {
+	recordings, err := record(ctx)
+	if err != nil {
 		return err
+	}
+	if err := site.WritePage(dir, recordings); err != nil {
+		return err
+	}
+	if *screenshot { // otherwise, it would show that the simulator is missing
+		if err := site.WriteSimulator(ctx, dir, os.Stderr); err != nil {
+			return err
+		}
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -71,7 +83,6 @@ func run(ctx context.Context) error {
 	style = append(slices.Clone(theme.CSS), style...)
 	tab, closeTab := chromedp.NewContext(ctx)
 	defer closeTab()
-	var lines []string // one line per recording
 	for _, e := range experiments.All() {
 		// The query string forces a full page load, which changing only the fragment would not.
 		url := fmt.Sprintf("http://%s/?%d#/%d", l.Addr(), e.Number, e.Number)
@@ -83,25 +94,36 @@ func run(ctx context.Context) error {
 			standalone(picture, string(style)), 0o644); err != nil {
 			return err
 		}
-		story, err := chromedp.Run(tab, chromedp.Evaluate[*lab.Story]("window.lab.story"))
-		if err != nil {
-			return err
-		}
-		recording, err := json.Marshal(experiments.Recording{Order: e.Order(0, 0), Story: story.Abridged()})
-		if err := errors.Join(err, writePage(e, story)); err != nil {
-			return err
-		}
-		lines = append(lines, fmt.Sprintf("%q: %s", e.Slug, recording))
 	}
-	if err := os.WriteFile(recorded, []byte("{\n"+strings.Join(lines, ",\n")+"\n}\n"), 0o644); err != nil {
-		return err
+	if !*screenshot {
+		return nil
 	}
-	// Take the screenshot of the laboratory that appears in the README.
 	png, err := play(tab, fmt.Sprintf("http://%s/?photo#/5", l.Addr()), 700, chromedp.CaptureScreenshot())
 	if err != nil {
 		return err
 	}
 	return os.WriteFile(filepath.Join(pages, "laboratory.png"), png, 0o644)
+}
+
+// record simulates the first run of each experiment, and writes the recordings and the Markdown pages.
+func record(ctx context.Context) (experiments.Recordings, error) {
+	var simulator labtest.Runner
+	defer simulator.Remove()
+	all := experiments.Recordings{}
+	var lines []string // one line per recording
+	for _, e := range experiments.All() {
+		r, err := simulator.Execute(ctx, e.Order(0, 0))
+		if err != nil {
+			return nil, fmt.Errorf("experiment %d: %w", e.Number, err)
+		}
+		all[e.Slug] = experiments.Recording{Order: r.Order, Story: r.Story.Abridged()}
+		recording, err := json.Marshal(all[e.Slug])
+		if err := errors.Join(err, writePage(e, r.Story)); err != nil {
+			return nil, err
+		}
+		lines = append(lines, fmt.Sprintf("%q: %s", e.Slug, recording))
+	}
+	return all, os.WriteFile(recorded, []byte("{\n"+strings.Join(lines, ",\n")+"\n}\n"), 0o644)
 }
 
 // play opens an experiment with reduced motion, which makes its first run jump to the end, and then
