@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
@@ -29,21 +30,28 @@ var errBusy = errors.New("the console is busy with other commands; try again in 
 // A connection is an in-process RESP connection to this node that executes commands with one user's
 // permissions. It can access keys anywhere in the cluster.
 type connection struct {
-	console *Console
-	conn    net.Conn
-	reader  *resp.ReplyReader
+	console  *Console
+	user     *auth.User
+	database int
+	conn     net.Conn
+	reader   *resp.ReplyReader
 }
 
 // connect opens a connection for the request's user and selects database db. The caller must close
 // the connection.
 func (c *Console) connect(r *http.Request, db int) (*connection, error) {
+	return c.connectAs(userOf(r), r, db)
+}
+
+// connectAs is like connect, for a variant of the request's user.
+func (c *Console) connectAs(user *auth.User, r *http.Request, db int) (*connection, error) {
 	select {
 	case c.running <- struct{}{}:
 	default:
 		return nil, errBusy
 	}
-	conn := c.opts.Connect(userOf(r), addressOf(r))
-	cn := &connection{console: c, conn: conn, reader: resp.NewReplyReader(conn)}
+	conn := c.opts.Connect(user, addressOf(r))
+	cn := &connection{console: c, user: user, database: db, conn: conn, reader: resp.NewReplyReader(conn)}
 	// Limit how much reply data the request can make the console hold in memory.
 	cn.reader.SetBudget(maxReplyBytes)
 	err := conn.SetDeadline(time.Now().Add(commandTimeout))

@@ -84,6 +84,7 @@ type Console struct {
 	scanning chan struct{} // semaphore for memory scans
 	sending  sync.Mutex    // held while a backup is being sent
 	cache    statusCache
+	edits    recentEdits
 	guard    http.CrossOriginProtection
 	cancel   context.CancelFunc
 	done     sync.WaitGroup
@@ -130,6 +131,8 @@ func New(o Options) *Console {
 		"POST /console/keys":         c.keys,
 		"POST /console/locate":       c.locate,
 		"POST /console/pipeline":     c.pipeline,
+		"POST /console/edit":         c.edit,
+		"POST /console/editable":     c.editable,
 		"POST /console/memory":       c.memory,
 		"POST /console/command":      c.command,
 		"POST /console/consequences": c.consequences,
@@ -192,6 +195,7 @@ type Permissions struct {
 	User          string `json:"user"`
 	Administrator bool   `json:"administrator"` // according to the ACL, regardless of the console setting
 	History       bool   `json:"history"`       // may read the change log
+	MemoryScan    bool   `json:"memoryScan"`    // may measure the memory usage of all keys
 	Read          bool   `json:"read"`          // may browse keys and run read commands
 	Write         bool   `json:"write"`         // may run write commands
 	Admin         bool   `json:"admin"`         // may change the cluster
@@ -207,6 +211,7 @@ func (c *Console) permissions(user *auth.User) Permissions {
 		User:          user.Name,
 		Administrator: user.MayAdmin(),
 		History:       request.MayReadPast(user),
+		MemoryScan:    request.AuthorizeMemoryScan(user) == nil,
 		Read:          access != config.ConsoleNone,
 		Write:         access == config.ConsoleWrite && user.MayWrite(),
 		Admin:         access == config.ConsoleWrite && user.MayAdmin(),

@@ -21,7 +21,9 @@
 //	POST /console/keys          searches keys incrementally by pattern and type
 //	POST /console/locate        returns a key's slot, partition, leader and replicas
 //	POST /console/command       executes a command typed by the user
-//	POST /console/pipeline      executes the commands that the page uses to read and edit values
+//	POST /console/pipeline      executes the commands that the page uses to read values
+//	POST /console/edit          changes keys if they still are as the page showed them (see edit.go)
+//	POST /console/editable      says which edits of a key the user may make
 //	POST /console/memory        scans the memory usage of all keys, and streams progress reports
 //	POST /console/admin         executes an admin request of the native protocol
 //	POST /console/consequences  describes what such a request would do, without executing it

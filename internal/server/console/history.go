@@ -28,7 +28,7 @@ func (c *Console) history(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var query historyRequest
-	if !c.mayRead(w) || !readJSON(w, r, &query, 2*maxRequestBytes) { // enough for the longest key in base64
+	if !c.mayRead(w) || !readJSON(w, r, &query, maxKeyRequestBytes) {
 		return
 	}
 	if query.Database < 0 || query.Database >= database.Max {

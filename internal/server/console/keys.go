@@ -3,7 +3,9 @@ package console
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -25,15 +27,22 @@ const (
 	// scanReplyBytes limits the size of one SCAN reply. A node cuts a page off at about 1 MiB of
 	// keys, and a proxy may concatenate two pages.
 	scanReplyBytes = 4 << 20
+	// maxKeyRequestBytes limits a request that names a key. The longest key fits several times.
+	maxKeyRequestBytes = 4 << 20
+	// maxExactNames is the maximum length of keysRequest.Names.
+	maxExactNames = 2
 )
 
-// Key describes one key in the key browser.
+// Key describes one key in the key browser. It omits whatever the user may not read.
 type Key struct {
 	Key  []byte `json:"key"`
 	Name string `json:"name"` // the key as printable text
-	Type string `json:"type"`
-	TTL  int64  `json:"ttl"`  // in milliseconds; -1 if it never expires, -2 if it no longer exists
+	Type string `json:"type"` // empty if unknown
+	TTL  int64  `json:"ttl"`  // in milliseconds; -1 if it never expires, or if KnowsTTL is false
 	Size int64  `json:"size"` // bytes for a string, elements for other types; -1 if unknown
+
+	KnowsTTL  bool `json:"knowsTTL"`
+	Deletable bool `json:"deletable"`
 }
 
 type keysRequest struct {
@@ -41,27 +50,49 @@ type keysRequest struct {
 	Pattern  string `json:"pattern"` // as in SCAN; empty matches every key
 	Type     string `json:"type"`    // empty matches every type
 	Cursor   string `json:"cursor"`  // from the previous reply; empty to start a search
+	// Names are keys to look up directly, because a scan could take many requests to reach them.
+	Names [][]byte `json:"names"`
 }
 
 type keysReply struct {
+	Exact  []Key  `json:"exact,omitempty"` // the requested names that exist
 	Keys   []Key  `json:"keys"`
-	Cursor string `json:"cursor"` // "0" when the search is complete
+	Cursor string `json:"cursor"`           // "0" when the search is complete
+	NoScan string `json:"noScan,omitempty"` // why the user may only look up names
 }
 
-// keys serves /console/keys. It searches for keys by pattern and type. Searching a large database
-// takes several requests, each of which continues from the previous cursor.
+// keys serves /console/keys. It searches for keys by name, pattern and type. Searching a large
+// database takes several requests, each of which continues from the previous cursor.
 func (c *Console) keys(w http.ResponseWriter, r *http.Request) {
 	var request keysRequest
-	if !c.mayRead(w) || !readJSON(w, r, &request, maxRequestBytes) {
+	if !c.mayRead(w) || !readJSON(w, r, &request, maxKeyRequestBytes) {
+		return
+	}
+	if len(request.Names) > maxExactNames {
+		http.Error(w, fmt.Sprintf("a search can have at most %d names", maxExactNames), http.StatusBadRequest)
 		return
 	}
 	c.respondWith(w, r, request.Database, func(cn *connection) (any, error) {
+		exact, err := cn.describe(request.Names)
+		if err != nil {
+			return nil, err
+		}
+		result := keysReply{Keys: []Key{}, Cursor: "0"}
+		result.Exact = slices.DeleteFunc(exact, func(k Key) bool {
+			knownToExist := k.Type != "" || k.KnowsTTL
+			return !knownToExist || (request.Type != "" && k.Type != request.Type)
+		})
+		if denial := c.checkCommand(cn.user, cn.database, resp.Args("SCAN", "0"), true); denial != nil {
+			result.NoScan = denial.Error()
+			return result, nil
+		}
 		found, cursor, err := c.search(cn, &request)
 		if err != nil {
 			return nil, err
 		}
-		keys, err := cn.describe(found)
-		return keysReply{Keys: keys, Cursor: cursor}, err
+		result.Cursor = cursor
+		result.Keys, err = cn.describe(found)
+		return result, err
 	})
 }
 
@@ -71,7 +102,7 @@ func (c *Console) locate(w http.ResponseWriter, r *http.Request) {
 	var request struct {
 		Key []byte `json:"key"`
 	}
-	if !readJSON(w, r, &request, 2*maxRequestBytes) { // enough for the longest key in base64
+	if !readJSON(w, r, &request, maxKeyRequestBytes) {
 		return
 	}
 	var v *status.View
@@ -145,7 +176,7 @@ func (cn *connection) describe(found [][]byte) ([]Key, error) {
 	for _, key := range found {
 		commands = append(commands, [][]byte{[]byte("TYPE"), key}, [][]byte{[]byte("PTTL"), key})
 	}
-	replies, err := cn.pipeline(commands)
+	replies, err := cn.pipelineAllowed(commands)
 	if err != nil {
 		return nil, err
 	}
@@ -154,22 +185,32 @@ func (cn *connection) describe(found [][]byte) ([]Key, error) {
 	for i, key := range found {
 		kind := &replies[2*i]
 		ttl := &replies[2*i+1]
-		if err := kind.Err(); err != nil {
+		k := Key{Key: key, Name: resp.OneLine(key), TTL: intValue(ttl), KnowsTTL: ttl.Err() == nil}
+		if err := kind.Err(); err == nil {
+			k.Type = string(kind.Bulk)
+		} else if resp.ErrorClass(err) != "NOPERM" {
 			return nil, err
 		}
-		k := Key{Key: key, Name: resp.OneLine(key), Type: string(kind.Bulk), TTL: intValue(ttl)}
-		// The type is "none" if the key has expired or been deleted since the SCAN.
-		if k.Type != "none" {
-			keys = append(keys, k)
+		if k.Type == "none" || k.TTL == -2 { // the key has expired or been deleted since the SCAN
+			continue
+		}
+		_, err := cn.console.plan(cn.user, cn.database, &Edit{Action: actionDelete, Key: key, Type: k.Type})
+		k.Deletable = err == nil
+		keys = append(keys, k)
+		if k.Type != "" {
 			// Size is the text of the command that measures this type, without the key.
 			sizeCommands = append(sizeCommands, append(bytes.Fields([]byte(cn.preview(k.Type).Size)), key))
 		}
 	}
-	if replies, err = cn.pipeline(sizeCommands); err != nil {
+	if replies, err = cn.pipelineAllowed(sizeCommands); err != nil {
 		return nil, err
 	}
 	for i := range keys {
-		keys[i].Size = intValue(&replies[i])
+		keys[i].Size = -1
+		if keys[i].Type != "" {
+			keys[i].Size = intValue(&replies[0])
+			replies = replies[1:]
+		}
 	}
 	return keys, nil
 }

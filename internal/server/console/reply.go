@@ -42,7 +42,7 @@ func readReply(in *resp.ReplyReader) (reply, error) {
 }
 
 // jsonValue converts a reply to a value that encodes as JSON. The result is null, a number, a
-// base64 string, an array, or {"error": text}.
+// base64 string, an Excerpt of a clipped string, an array, or {"error": text}.
 func jsonValue(r *reply) any {
 	switch {
 	case r.Null:
@@ -51,6 +51,8 @@ func jsonValue(r *reply) any {
 		return map[string]string{"error": string(r.Bulk)}
 	case r.Kind == ':':
 		return r.N
+	case r.Kind == '$' && r.N > int64(len(r.Bulk)):
+		return Excerpt{Start: r.Bulk, Size: r.N}
 	case r.Kind != '*' && r.Kind != '%': // only HELLO 3 replies with a map
 		return base64.StdEncoding.EncodeToString(r.Bulk)
 	}
