@@ -353,13 +353,15 @@ func pipeline(database int, lines ...string) string {
 
 func TestConsole_PipelineReturnsRepliesAsJSON(t *testing.T) {
 	b := startConsole(t, config.ConsoleWrite)
-	got := b.want(200, "POST", "/console/pipeline", pipeline(0, "RPUSH l a \x00\xff", "LRANGE l 0 -1", "GET none", "GET l"))
+	b.run(`RPUSH l a "\x00\xff"`)
+	got := b.want(200, "POST", "/console/pipeline", pipeline(0, "LLEN l", "LRANGE l 0 -1", "GET none", "GET l"))
 	// Strings are encoded in base64: "YQ==" is "a", and "AP8=" is "\x00\xff".
 	if !strings.HasPrefix(got, `{"replies":[2,["YQ==","AP8="],null,{"error":"WRONGTYPE`) {
 		t.Errorf("the pipeline returned %s, want an integer, an array, null and a WRONGTYPE error", got)
 	}
-	b.run("SETRANGE large 600000 x")
-	if got := b.want(200, "POST", "/console/pipeline", pipeline(0, "GET large", "GET large")); got != `{"large":true}` {
+	b.run("SETRANGE large 250000 x")
+	tooMuch := pipeline(0, slices.Repeat([]string{"GET large"}, 20)...)
+	if got := b.want(200, "POST", "/console/pipeline", tooMuch); got != `{"large":true}` {
 		t.Errorf("the pipeline returned %.200s, want a report that the reply is too large", got)
 	}
 	// An empty command and an overly long pipeline are both bad requests.
@@ -367,17 +369,16 @@ func TestConsole_PipelineReturnsRepliesAsJSON(t *testing.T) {
 	b.want(400, "POST", "/console/pipeline", pipeline(0, slices.Repeat([]string{"PING"}, 2001)...))
 }
 
-func TestConsole_PipelineWithAForbiddenCommandExecutesNothing(t *testing.T) {
+func TestConsole_PipelineOnlyReadsWhatTheUserMay(t *testing.T) {
 	b := startConsole(t, config.ConsoleWrite)
-	b.as("wes").want(403, "POST", "/console/pipeline", pipeline(0, "SET k v", "FLUSHALL"))
-	b.as("shop").want(403, "POST", "/console/pipeline", pipeline(0, "AUTH ann ann", "SCAN 0"))
-	b.as("rea").want(403, "POST", "/console/pipeline", pipeline(0, "SET k v"))
-	b.as("shop").want(403, "POST", "/console/pipeline", pipeline(0, "GET shop:1", "MEMORY USAGE k"))
-	b.want(403, "POST", "/console/pipeline", pipeline(0, "SET k v"), "Sec-Fetch-Site", "cross-site")
-	if got := b.run("GET k"); got != "(nil)" {
-		t.Errorf("GET k = %s after the rejected pipelines, want (nil)", got)
+	b.want(403, "POST", "/console/pipeline", pipeline(0, "GET k", "SET k v"))
+	b.want(403, "POST", "/console/pipeline", pipeline(0, "GET k"), "Sec-Fetch-Site", "cross-site")
+	b.wantReply("GET k", "(nil)")
+	got := b.as("shop").want(200, "POST", "/console/pipeline", pipeline(0, "AUTH ann ann", "GET k", "GET shop:1"))
+	if !strings.Contains(got, `},{"error":"NOPERM`) || !strings.HasSuffix(got, `},null]}`) {
+		t.Errorf("the pipeline returned %s, want errors for AUTH and GET k, and a reply to GET shop:1", got)
 	}
-	startConsole(t, config.ConsoleRead).want(403, "POST", "/console/pipeline", pipeline(0, "SET k v"))
+	b.wantReply("ACL LOG", "(empty array)")
 }
 
 func TestConsole_ShowsKeysOfOtherDatabases(t *testing.T) {
@@ -401,8 +402,8 @@ func TestConsole_LiveShowsWhatTheUserMayDo(t *testing.T) {
 	b := startConsole(t, config.ConsoleRead)
 	var live console.Live
 	for user, want := range map[string]console.Permissions{
-		"ann": {User: "ann", Administrator: true, History: true, Read: true, Backup: true},
-		"rea": {User: "rea", Read: true},
+		"ann": {User: "ann", Administrator: true, History: true, MemoryScan: true, Read: true, Backup: true},
+		"rea": {User: "rea", MemoryScan: true, Read: true},
 	} {
 		if err := json.Unmarshal([]byte(b.as(user).want(200, "GET", "/console/live", "")), &live); err != nil {
 			t.Fatal(err)
@@ -456,6 +457,7 @@ func TestConsole_StatisticsOnlyModeShowsNothingElse(t *testing.T) {
 	b.want(200, "GET", "/console/activity", "")
 	b.want(403, "POST", "/console/keys", `{}`)
 	b.want(403, "POST", "/console/pipeline", pipeline(0, "GET k"))
+	b.want(403, "POST", "/console/edit", `{}`)
 	b.want(403, "POST", "/console/admin", `{"op":"users"}`)
 	b.want(403, "POST", "/console/consequences", `{"op":"pause"}`)
 	b.want(403, "POST", "/console/backup", "")

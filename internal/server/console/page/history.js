@@ -3,7 +3,7 @@
 
 import { h, setChildren, table } from './dom.js';
 import { bytes } from './format.js';
-import { readable } from './redis.js';
+import { formatName, readable } from './redis.js';
 import { post } from './server.js';
 import { state } from './state.js';
 
@@ -21,7 +21,7 @@ export function historyOf(database, key) {
   const draw = (action, ...body) =>
     setChildren(
       root,
-      h('div', { class: 'foot' }, h('h2', {}, `History of ${readable(key)}`), action),
+      h('div', { class: 'foot' }, h('h2', {}, `History of ${formatName(key)}`), action),
       body,
     );
   async function load() {

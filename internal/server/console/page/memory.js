@@ -1,12 +1,14 @@
 // The Memory page. It breaks down the memory usage of this node's process. On request, it also has
 // the servers scan all keys, and shows the usage by prefix, type and expiration.
 
+import { keysURL } from './address.js';
 import { h, setChildren, patchChildren, table } from './dom.js';
 import { bytes, count, pluralize, percent } from './format.js';
-import { decode, escapePattern, toBytes, readable } from './redis.js';
+import { decode, escapePattern, formatName, prefixOf, toBytes, readable } from './redis.js';
 import { streamLines } from './server.js';
 import { nameOf, state, total } from './state.js';
 import { tiles } from './treemap.js';
+import { typeLabel } from './types.js';
 
 // activeScan is the AbortController for the scan in progress. zoom lists the IDs of the prefixes
 // that the user has opened in the treemap, outermost first.
@@ -18,6 +20,7 @@ const prefix = h('input', {
   type: 'search',
   placeholder: 'Key prefix (optional)',
   'aria-label': 'Key prefix',
+  oninput: () => prefix.setCustomValidity(''),
   ...inputOptions,
 });
 
@@ -56,6 +59,8 @@ function bar(sizes, whole) {
 }
 
 export function show() {
+  resident.hidden = state.live.rights.statistics === false;
+  if (resident.hidden) return;
   const { node, server, memory } = state.live.facts;
   const sizes = server.resident_bytes;
   const sum = total(Object.values(sizes));
@@ -96,11 +101,16 @@ export function show() {
 
 export function open(page) {
   if (page.firstChild) return;
-  if (!state.live.rights.read) {
+  const { read, memoryScan } = state.live.rights;
+  if (!read || !memoryScan) {
+    const reason = read
+      ? 'Scanning the keys requires permission to run SCAN and MEMORY USAGE.'
+      : 'The "console" setting limits this console to statistics.';
     setChildren(
       page,
+      h('div', { class: 'bar' }, h('h1', {}, 'Memory')),
       resident,
-      h('p', { class: 'none' }, 'The "console" setting limits this console to statistics.'),
+      h('p', { class: 'none' }, reason),
     );
     return;
   }
@@ -140,6 +150,14 @@ export function open(page) {
 }
 
 async function scan() {
+  const wanted = prefixOf(prefix.value);
+  if (wanted === null) {
+    prefix.setCustomValidity(
+      'Enter a prefix, such as img: or img:*. Other patterns do not work here.',
+    );
+    prefix.reportValidity();
+    return;
+  }
   activeScan = new AbortController();
   report = { scanned: 0, keys: 0, bytes: 0 };
   zoom = [];
@@ -147,7 +165,7 @@ async function scan() {
   try {
     for await (const line of streamLines(
       '/console/memory',
-      { prefix: prefix.value, separators: separators.value },
+      { prefix: wanted, separators: separators.value },
       activeScan.signal,
     )) {
       Object.assign(report, line);
@@ -163,20 +181,15 @@ async function scan() {
 const rawName = (item) => (item.name_base64 ? atob(item.name_base64) : toBytes(item.name));
 const keyName = (key) => readable(rawName(key)) + (key.truncated ? '…' : '');
 const atLeast = (usage) => (usage.at_least ? '≥ ' : '');
-// Returns a pattern that matches text followed by suffix. The Keys page treats input without
-// special characters as a prefix, so the first character is escaped if necessary to force an exact
-// match.
-const exactPattern = (text, suffix) =>
-  suffix || escapePattern(text) !== text ? escapePattern(text) + suffix : `\\${text}`;
 
-// Returns the Keys page URL for a key or prefix, or false if the name cannot be typed into the
+// Returns the Keys page URL for a key or prefix, or false if the prefix cannot be typed into the
 // search field.
 function keysPageURL(item, isPrefix) {
-  const text = decode(rawName(item));
-  return (
-    text !== null &&
-    `#/keys/${item.database}/${encodeURIComponent(exactPattern(text, isPrefix ? '*' : ''))}`
-  );
+  const { database } = item;
+  const name = rawName(item);
+  if (!isPrefix) return keysURL({ database, search: formatName(name), key: name });
+  const text = decode(name);
+  return text !== null && keysURL({ database, search: `${escapePattern(text)}*` });
 }
 
 const itemOf = (label, usage, more) => ({
@@ -365,7 +378,7 @@ function draw() {
       h('a', { href: keysPageURL(key, key.truncated) }, keyName(key)),
     ),
     key.database,
-    key.type,
+    typeLabel(key.type),
     bytes(key.bytes),
   ]);
   patchChildren(
@@ -382,7 +395,7 @@ function draw() {
       ),
       usages(
         'type',
-        report.types.map((t) => [t.type, t]),
+        report.types.map((t) => [typeLabel(t.type), t]),
       ),
       usages('expiry', [
         ['with a TTL', report.with_expiry],

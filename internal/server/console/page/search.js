@@ -1,9 +1,19 @@
 // The Search page. It lists a database's search indexes with their indexing progress, and lets the
-// user run queries.
+// user run queries. Its address is #/search/DATABASE/INDEX/QUERY.
 
+import { urlOf } from './address.js';
 import { databaseField, h, setChildren, patchChildren, table } from './dom.js';
 import { bytes, count, pluralize, percent } from './format.js';
-import { call, pairs, toBytes, readable, record } from './redis.js';
+import {
+  call,
+  formatName,
+  pairs,
+  parseName,
+  pipeline,
+  readable,
+  record,
+  toBytes,
+} from './redis.js';
 import { poll } from './server.js';
 import { state } from './state.js';
 
@@ -11,6 +21,7 @@ const pageSize = 10;
 const maxValueLength = 200;
 const database = databaseField(() => {
   selectIndex(undefined);
+  saveAddress('pushState');
   refreshIndexes();
 });
 
@@ -23,7 +34,25 @@ const query = h('input', {
   spellcheck: 'false',
 });
 
-const indexes = h('section', { class: 'card indexes' });
+// A user who may not list the indexes types an index's name instead.
+const indexName = h('input', { required: true, autocomplete: 'off', spellcheck: 'false' });
+const indexForm = h(
+  'form',
+  {
+    class: 'search',
+    hidden: true,
+    onsubmit: (e) => {
+      e.preventDefault();
+      chooseIndex(toBytes(indexName.value));
+      refreshIndexes();
+    },
+  },
+  h('label', {}, 'Index ', indexName),
+  h('button', {}, 'Open'),
+);
+
+const indexList = h('div');
+const indexes = h('section', { class: 'card indexes' }, indexList, indexForm);
 const title = h('h2');
 const results = h('div', { role: 'status' });
 const queryCard = h(
@@ -37,6 +66,7 @@ const queryCard = h(
       onsubmit: (e) => {
         e.preventDefault();
         search(query.value.trim() || '*', 0);
+        saveAddress('pushState');
       },
     },
     query,
@@ -49,8 +79,16 @@ const queryCard = h(
 // search, so that results from earlier searches can be discarded.
 let selectedIndex;
 let latestSearchId = 0;
+let shownQuery = '';
 
-export function open(page) {
+// method is pushState or replaceState.
+function saveAddress(method) {
+  const index = selectedIndex === undefined ? '' : formatName(selectedIndex);
+  const url = urlOf('search', [+database.value, index, shownQuery]);
+  if (url !== location.hash) history[method](null, '', url);
+}
+
+export function open(page, [db, index, text = '']) {
   if (!state.live.rights.read) {
     setChildren(
       page,
@@ -66,35 +104,60 @@ export function open(page) {
       queryCard,
     );
   }
+  if (db !== undefined) {
+    database.value = db;
+    query.value = text;
+    selectIndex(index ? parseName(index) : undefined);
+    if (index && text) search(text, 0);
+  }
+  saveAddress('replaceState');
   return poll(2000, refreshIndexes);
 }
 
 async function refreshIndexes() {
   const db = +database.value;
   try {
-    const names = (await call(db, 'FT._LIST')).sort();
+    const [listed] = await pipeline(db, [['FT._LIST']]);
+    if (listed instanceof Error && !listed.denied) throw listed;
+    const names = listed.denied ? [selectedIndex ?? []].flat() : listed.sort();
     const rows = [];
     // Query each index separately, because the user may not have permission to access all of them.
     for (const name of names) {
       rows.push(
         await call(db, 'FT.INFO', name).then(
           (info) => row(name, record(info)),
-          (error) => [readable(name), h('span', { class: 'bad' }, error.message)],
+          (error) => [
+            indexButton(name),
+            h('span', { class: error.denied ? 'none' : 'bad' }, error.message),
+          ],
         ),
       );
     }
     if (db !== +database.value) return;
+    indexForm.hidden = !listed.denied;
     patchChildren(
-      indexes,
+      indexList,
       table(['index', 'keys', 'fields', '#documents', '#failed', '#memory', 'indexed'], rows, {
         cards: true,
-        empty: 'This database has no indexes. Use FT.CREATE to create one.',
+        keys: names,
+        empty: listed.denied
+          ? 'Listing the indexes requires permission to run FT._LIST. Enter the name of an index.'
+          : 'This database has no indexes. Use FT.CREATE to create one.',
       }),
     );
     if (!names.includes(selectedIndex)) selectIndex(names[0]);
   } catch (error) {
-    patchChildren(indexes, h('p', { class: 'bad' }, error.message));
+    patchChildren(indexList, h('p', { class: 'bad' }, error.message));
   }
+}
+
+const indexButton = (name) =>
+  h('button', { class: 'link', onclick: () => chooseIndex(name) }, readable(name));
+
+function chooseIndex(name) {
+  selectIndex(name);
+  saveAddress('pushState');
+  query.focus();
 }
 
 function row(name, info) {
@@ -107,17 +170,7 @@ function row(name, info) {
     .map((field) => `@${readable(field.attribute)} ${field.type}`);
   bar.style.width = `${info.percent_indexed * 100}%`;
   return [
-    h(
-      'button',
-      {
-        class: 'link',
-        onclick: () => {
-          selectIndex(name);
-          query.focus();
-        },
-      },
-      readable(name),
-    ),
+    indexButton(name),
     `${type} ${prefixes.map((prefix) => `${readable(prefix)}*`).join(' ')}`,
     fields.join(', '),
     count(+info.num_docs),
@@ -129,6 +182,7 @@ function row(name, info) {
 
 function selectIndex(name) {
   selectedIndex = name;
+  shownQuery = '';
   latestSearchId++;
   queryCard.hidden = name === undefined;
   setChildren(title, 'Query ', h('code', {}, readable(name ?? '')));
@@ -142,6 +196,7 @@ function truncate(value) {
 
 async function search(text, offset) {
   const searchId = ++latestSearchId;
+  shownQuery = text;
   setChildren(results, h('p', { class: 'none' }, 'Searching…'));
   try {
     const [total, ...found] = await call(

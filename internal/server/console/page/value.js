@@ -1,467 +1,328 @@
-// Displays and edits a single key. Collections are shown one page of elements at a time.
+// Displays and edits a single key. Each part of the view is read separately, so a part that is too
+// large, or that the user may not read, does not affect the others.
 
 import { collections } from './collections.js';
 import { confirmAction, notify } from './dialog.js';
-import { h, setChildren, table } from './dom.js';
-import { bytes, count, indentJSON, duration } from './format.js';
+import { h, patchChildren, setChildren, table } from './dom.js';
+import { Editor, whyNotEditable } from './edit.js';
+import { Elements, toggleGroup } from './elements.js';
+import { bytes, duration, indentJSON } from './format.js';
+import { consumerGroups } from './groups.js';
 import { locationOf } from './location.js';
-import { call, decode, pairs, patternOf, pipeline, toBytes, readable, record } from './redis.js';
-import { state } from './state.js';
+import { call, formatName, pairs, parseName, pipeline, readable, toBytes } from './redis.js';
+import { post } from './server.js';
+import { isText, sizeOf, typeLabel, typeNamed } from './types.js';
 
-const maxTextBytes = 256 << 10;
-const pageSize = 100;
-const maxGroups = 20;
-const replaceDocument =
-  "return redis.call('JSON.GET', KEYS[1]) == ARGV[1] and redis.call('JSON.SET', KEYS[1], '$', ARGV[2])";
+const note = (text) => h('p', { class: 'none' }, text);
+const failureOf = (error) => h('p', { class: error.denied ? 'none' : 'bad' }, error.message);
+const unlessError = (reply) => (reply instanceof Error ? undefined : reply);
 
-const typeNamed = (name) => state.live.types.find((t) => t.name === name) ?? {};
-const canWrite = () => state.live.rights.write;
-// Wraps an async event handler so that its errors are shown as notifications.
-const reportingErrors = (work) => async (e) => {
-  e?.preventDefault();
-  try {
-    await work();
-  } catch (error) {
-    notify(error.message, true);
-  }
-};
-
-export function sizeOf(info) {
-  const { Unit, Units } = typeNamed(info.type);
-  return info.size < 0
-    ? '–'
-    : Unit
-      ? `${count(info.size)} ${info.size === 1 ? Unit : Units}`
-      : bytes(info.size);
+// Makes node the only child of slot, or empties slot if node is false. It leaves a node that is
+// already there in place, so that the node keeps the focus.
+function place(slot, node) {
+  if (slot.firstChild !== node) setChildren(slot, node);
 }
 
-// Value renders a key into the element root. After each load, it calls onChange with the key's {
-// type, ttl, size }, or with null if the key no longer exists.
+// A Draft is a field that shows something that the node holds. Once the user has changed the field,
+// it keeps both the typed text and the stored data on which the text was based.
+class Draft {
+  constructor(field) {
+    this.field = field;
+    this.text = '';
+  }
+
+  get changed() {
+    return this.field.value !== this.text;
+  }
+
+  show(text, shown) {
+    if (this.changed) return;
+    this.field.value = text;
+    this.text = this.field.value;
+    this.shown = shown;
+  }
+
+  // Lets the next call to show overwrite the field.
+  release() {
+    this.text = this.field.value;
+  }
+}
+
+// Value renders a key into its element root. It reports to these callbacks:
+//
+//   onLoad(metadata)  the key's { type, ttl, size }, or null if the key no longer exists
+//   onRename(key)     the key's new name
+//   onFilter(text)    the filter for its elements
 export class Value {
-  constructor(root, database, key, onChange) {
-    Object.assign(this, {
-      root,
-      database,
-      key,
-      onChange,
-      name: readable(key),
-      positions: [undefined],
-      filter: '',
-    });
-    this.run = (...args) => call(database, ...args);
-  }
-
-  async load() {
-    // The location is also shown if the value cannot be read, because it may explain why.
-    const location = locationOf(this.key);
-    try {
-      const [type, ttl, memory] = await pipeline(this.database, [
-        ['TYPE', this.key],
-        ['PTTL', this.key],
-        ['MEMORY', 'USAGE', this.key],
-      ]);
-      if (type === 'none') {
-        this.onChange(null);
-        setChildren(this.root, h('p', { class: 'none' }, `${this.name} no longer exists.`));
-        return;
-      }
-      const { Size, Summary, Text } = typeNamed(type);
-      const info = { type, ttl, size: Size ? await this.run(...Size.split(' '), this.key) : -1 };
-      this.onChange(info);
-      this.saveText = null;
-      const body =
-        type === 'string'
-          ? await this.text(info)
-          : Text
-            ? await this.document(info, Text)
-            : collections[type]
-              ? await this.elements(collections[type])
-              : Summary &&
-                table(
-                  ['property', '#value'],
-                  pairs(await this.run(Summary, this.key)).map((row) => row.map(readable)),
-                );
-      setChildren(
-        this.root,
-        h('h2', {}, this.name),
-        h(
-          'p',
-          { class: 'none' },
-          `${type} · ${sizeOf(info)} · about ${bytes(memory ?? 0)} of memory · ` +
-            (ttl < 0 ? 'does not expire' : `expires in ${duration(ttl / 1000)}`),
-        ),
-        location,
-        body,
-        type === 'stream' && (await this.groups()),
-        canWrite()
-          ? this.buttons(ttl)
-          : h(
-              'p',
-              { class: 'none' },
-              'Editing requires write permission and a server started with ',
-              h('code', {}, '--console write'),
-              '.',
-            ),
-      );
-    } catch (error) {
-      setChildren(
-        this.root,
-        h('h2', {}, this.name),
-        h('p', { class: 'bad' }, error.message),
-        location,
-      );
-    }
-  }
-
-  async text(info) {
-    if (info.size > maxTextBytes) {
-      return h(
-        'p',
-        {},
-        'This value is too large for the console. Use ',
-        h('code', {}, 'vega-client get'),
-        '.',
-      );
-    }
-    const old = (await this.run('GET', this.key)) ?? '';
-    const text = decode(old);
-    const json = indentJSON(text ?? '');
-    const area = h('textarea', {
-      readonly: !canWrite() || text === null,
-      spellcheck: 'false',
-      'aria-label': 'Value',
-      hidden: json !== null,
-    });
-    area.value = readable(old);
-    this.saveText = async () => {
-      if (area.readOnly || area.value === text) return;
-      if ((await this.run('SET', this.key, toBytes(area.value), 'IFEQ', old, 'KEEPTTL')) === null) {
-        throw new Error(`${this.name} has changed since you opened it. Reopen it and try again.`);
-      }
-    };
-    if (json === null) {
-      return [
-        text === null &&
-          h('p', { class: 'none' }, 'This value is not plain text, so it is shown quoted.'),
-        area,
-      ];
-    }
-    const formatted = h('pre', { class: 'json', tabindex: 0 }, json);
-    return [
-      h(
-        'div',
-        { class: 'tools' },
-        toggleGroup(['JSON', 'raw'], 0, (i) => {
-          formatted.textContent = indentJSON(area.value) ?? area.value;
-          formatted.hidden = i === 1;
-          area.hidden = i === 0;
-        }),
-      ),
-      formatted,
-      area,
-    ];
-  }
-
-  // Renders a JSON document. getCommand is the name of the command that reads it.
-  async document(info, getCommand) {
-    if (info.size > maxTextBytes) {
-      return h(
-        'p',
-        {},
-        'This document is too large for the console. Read part of it with ',
-        h('code', {}, `${getCommand} key path`),
-        '.',
-      );
-    }
-    const old = (await this.run(getCommand, this.key)) ?? '';
-    const text = decode(old) ?? readable(old);
-    const area = h('textarea', {
-      readonly: !canWrite(),
-      spellcheck: 'false',
-      'aria-label': 'Document',
-    });
-    const shownText = (area.value = indentJSON(text) ?? text);
-    this.saveText = async () => {
-      if (area.readOnly || area.value === shownText) return;
-      if (
-        (await this.run('EVAL', replaceDocument, 1, this.key, old, toBytes(area.value))) === null
-      ) {
-        throw new Error(`${this.name} has changed since you opened it. Reopen it and try again.`);
-      }
-    };
-    return area;
-  }
-
-  // Reads the current page. If the reply is too large, it retries with a smaller page size.
-  async read(kind) {
-    for (let size = pageSize; ; size /= 10) {
-      try {
-        return await kind.read(this.run, this.key, {
-          at: this.positions.at(-1),
-          reverse: this.reverse,
-          size,
-          filter: toBytes(patternOf(this.filter)),
-        });
-      } catch (error) {
-        if (!error.large || size === 1) throw error;
-      }
-    }
-  }
-
-  async elements(kind) {
-    this.reverse ??= kind.reverse ?? false;
-    const { rows, next, columns = kind.columns } = await this.read(kind);
-    const navigate = (positions) => {
-      this.positions = positions;
-      this.load();
-    };
-    const filter = h('input', {
-      type: 'search',
-      value: this.filter,
-      placeholder: `Filter by ${kind.columns[0]}`,
-      'aria-label': `Filter by ${kind.columns[0]}`,
-    });
-    const cell = (v) =>
-      Array.isArray(v)
-        ? pairs(v).map(([field, value]) =>
-            h('div', {}, `${readable(field)}: `, renderElement(value)),
-          )
-        : renderElement(v);
-    const actions = (row) =>
-      h(
-        'span',
-        { class: 'buttons' },
-        kind.edit &&
-          decode(row[kind.edited]) !== null &&
-          h('button', { onclick: () => this.edit(kind, row) }, 'Edit'),
-        h('button', { onclick: () => this.remove(kind, row) }, 'Remove'),
-      );
-    return [
-      h(
-        'div',
-        { class: 'tools' },
-        kind.orders &&
-          toggleGroup(kind.orders, +this.reverse, (i) => {
-            this.reverse = i === 1;
-            navigate([undefined]);
-          }),
-        kind.filters &&
-          h(
-            'form',
-            {
-              onsubmit: (e) => {
-                e.preventDefault();
-                this.filter = filter.value;
-                navigate([undefined]);
-              },
-            },
-            filter,
-          ),
-        h(
-          'span',
-          { class: 'buttons pages' },
-          h(
-            'button',
-            {
-              disabled: this.positions.length === 1,
-              onclick: () => navigate(this.positions.slice(0, -1)),
-            },
-            'Previous',
-          ),
-          `page ${this.positions.length}`,
-          h(
-            'button',
-            { disabled: next === undefined, onclick: () => navigate([...this.positions, next]) },
-            'Next',
-          ),
-        ),
-      ),
-      h(
-        'div',
-        { class: 'elements' },
-        table(
-          [...columns, ...(canWrite() ? [''] : [])],
-          rows.map((row) => [...row.map(cell), ...(canWrite() ? [actions(row)] : [])]),
-          {
-            empty:
-              next === undefined
-                ? 'No elements found.'
-                : 'No matches on this page. Try the next page.',
-          },
-        ),
-      ),
-      canWrite() && this.addForm(kind),
-    ];
-  }
-
-  addForm(kind) {
-    const inputs = kind.fields.map((name) =>
-      h('input', { placeholder: name, 'aria-label': `New ${name}` }),
-    );
-    return h(
-      'form',
-      {
-        class: 'tools add',
-        onsubmit: reportingErrors(async () => {
-          if (
-            (await this.run(...kind.add(this.key, ...inputs.map((i) => toBytes(i.value))))) === 0
-          ) {
-            throw new Error(`This ${kind.fields[0]} already exists.`);
-          }
-          notify('Element added.');
-          await this.load();
-        }),
-      },
-      inputs,
-      h('button', {}, 'Add'),
-    );
-  }
-
-  edit(kind, row) {
-    const field = h('textarea', { spellcheck: 'false', 'aria-label': 'New value' });
-    field.value = decode(row[kind.edited]);
-    confirmAction(
-      {
-        question: `Edit ${readable(row[0]).slice(0, 80)} in ${this.name}`,
-        text: field,
-        button: 'Save',
-      },
-      async () => {
-        await this.run(...kind.edit(this.key, row, toBytes(field.value)));
-        await this.load();
-      },
-    );
-    field.focus();
-  }
-
-  remove(kind, row) {
-    confirmAction(
-      {
-        question: `Remove ${readable(row[0]).slice(0, 80)} from ${this.name}?`,
-        text: 'This cannot be undone.',
-        button: 'Remove',
-        danger: true,
-      },
-      async () => {
-        await this.run(...kind.remove(this.key, row));
-        await this.load();
-      },
-    );
-  }
-
-  async groups() {
-    const all = (await this.run('XINFO', 'GROUPS', this.key)).map(record);
-    const groups = all.slice(0, maxGroups);
-    const consumers = await pipeline(
-      this.database,
-      groups.map((group) => ['XINFO', 'CONSUMERS', this.key, group.name]),
-    );
-    const rows = groups.flatMap((group, i) => [
-      [
-        h('b', {}, readable(group.name)),
-        count(group.pending),
-        group.lag === null ? '?' : count(group.lag),
-        group['last-delivered-id'],
-      ],
-      ...consumers[i]
-        .slice(0, pageSize)
-        .map(record)
-        .map((consumer) => [
-          `↳ ${readable(consumer.name)}`,
-          count(consumer.pending),
-          '',
-          `idle for ${duration(consumer.idle / 1000)}`,
-        ]),
-    ]);
-    return h(
-      'div',
-      { class: 'groups' },
-      h(
-        'h2',
-        {},
-        'Consumer groups',
-        all.length > groups.length && h('small', {}, ` first ${maxGroups} of ${count(all.length)}`),
-      ),
-      table(['group and consumers', '#pending', '#unread', 'last delivered'], rows, {
-        empty: 'This stream has no consumer groups.',
+  constructor({ database, key, filter }, callbacks) {
+    Object.assign(this, { database, key, filter, name: formatName(key) }, callbacks);
+    this.editor = new Editor(database);
+    this.loads = 0;
+    this.text = new Draft(h('textarea', { spellcheck: 'false' }));
+    // A number field would report text that it cannot parse as empty, which means "no TTL".
+    this.ttl = new Draft(
+      h('input', {
+        inputmode: 'numeric',
+        placeholder: 'never',
+        'aria-label': 'Seconds until expiration',
       }),
     );
-  }
-
-  buttons(ttl) {
-    const old = ttl < 0 ? '' : String(Math.ceil(ttl / 1000));
-    const seconds = h('input', {
-      type: 'number',
-      min: 1,
-      placeholder: 'never',
-      'aria-label': 'Seconds until expiration',
-      value: old,
-    });
-    const save = reportingErrors(async () => {
-      await this.saveText?.();
-      if (seconds.value !== old) {
-        await (seconds.value === ''
-          ? this.run('PERSIST', this.key)
-          : this.run('EXPIRE', this.key, seconds.value));
-      }
-      notify(`Saved ${this.name}.`);
-      await this.load();
-    });
-    const remove = () =>
-      confirmAction(
-        {
-          question: `Delete ${this.name}?`,
-          text: 'The key and its value will be deleted from all nodes.',
-          button: 'Delete',
-          danger: true,
-        },
-        async () => {
-          await this.run('DEL', this.key);
-          await this.load();
-        },
-      );
-    return h(
-      'form',
-      { class: 'tools', onsubmit: save },
-      h('label', {}, 'Expires in ', seconds, ' s'),
-      h(
-        'span',
-        { class: 'buttons' },
-        h('button', { class: 'main' }, 'Save'),
-        h('button', { class: 'danger', type: 'button', onclick: remove }, 'Delete'),
-      ),
+    this.ttlLabel = h('label', {}, 'Expires in ', this.ttl.field, ' s');
+    this.problem = h('p', { class: 'bad problem', role: 'alert' });
+    this.slots = {
+      head: h('div'),
+      location: h('div'),
+      body: h('div'),
+      text: h('div'),
+      foot: h('div'),
+      ttl: h('span'),
+      buttons: h('span', { class: 'buttons' }),
+    };
+    const { head, location, body, text, foot, ttl, buttons } = this.slots;
+    const onsubmit = (e) => this.submit(e, (apply) => this.save(apply));
+    const form = h('form', { class: 'tools', onsubmit }, ttl, buttons);
+    this.root = h(
+      'div',
+      {},
+      h('h2', {}, this.name),
+      head,
+      location,
+      body,
+      text,
+      foot,
+      this.problem,
+      form,
     );
   }
-}
 
-// Renders a collection element as text. A JSON value can be expanded to show it pretty-printed.
-function renderElement(value) {
-  const text = readable(value);
-  const json = indentJSON(text);
-  return json === null
-    ? text
-    : h(
-        'details',
-        {},
-        h('summary', {}, text.length > 60 ? `${text.slice(0, 60)}…` : text),
-        h('pre', { class: 'json' }, json),
-      );
-}
+  // Reads the key and redraws it. Anything that the user has typed stays.
+  async load() {
+    const id = ++this.loads;
+    // The location is also shown if the value cannot be read, because it may explain why.
+    setChildren(this.slots.location, locationOf(this.key));
+    const view = await this.read().catch((error) => ({ head: failureOf(error) }));
+    if (id !== this.loads) return;
+    if (view.metadata !== undefined) this.onLoad(view.metadata);
+    this.view = view;
+    this.draw();
+  }
 
-// Creates a group of toggle buttons in which exactly one button is pressed.
-function toggleGroup(names, pressed, onSelect) {
-  const buttons = names.map((name, i) =>
-    h(
-      'button',
-      {
-        'aria-pressed': String(i === pressed),
-        onclick: () => {
-          buttons.forEach((b, j) => b.setAttribute('aria-pressed', i === j));
-          onSelect(i);
-        },
+  // Discards what the user has typed, and shows the key as it is now.
+  reload() {
+    this.text.release();
+    this.ttl.release();
+    this.editor = new Editor(this.database);
+    this.problem.textContent = '';
+    this.load();
+  }
+
+  // Returns everything that draw needs.
+  async read() {
+    const { database, key } = this;
+    const [typeReply, ...replies] = await pipeline(database, [
+      ['TYPE', key],
+      ['PTTL', key],
+      ['PEXPIRETIME', key],
+      ['MEMORY', 'USAGE', key],
+    ]);
+    if (typeReply === 'none') return { metadata: null, head: note('This key does not exist.') };
+    if (typeReply instanceof Error && !typeReply.denied) throw typeReply;
+    const type = unlessError(typeReply) ?? '';
+    const [ttl, expiry, memory] = replies.map(unlessError);
+    const { Size } = typeNamed(type);
+    const [size, obstacles] = await Promise.all([
+      Size ? call(database, ...Size.split(' '), key).catch(() => -1) : -1,
+      post('/console/editable', { database, key: btoa(key), type }),
+    ]);
+    const may = (action) => obstacles[action] === '';
+    const facts = [
+      typeLabel(type),
+      sizeOf({ type, size }),
+      memory && `about ${bytes(memory)} of memory`,
+      ttl !== undefined && (ttl < 0 ? 'does not expire' : `expires in ${duration(ttl / 1000)}`),
+    ];
+    const content = type ? this.readContent(type, may) : Promise.reject(typeReply);
+    return {
+      ...(await content.catch((error) => ({ body: failureOf(error) }))),
+      metadata: { type, ttl: ttl ?? -1, size },
+      head: note(facts.filter(Boolean).join(' · ')),
+      groups: type === 'stream' && (await consumerGroups(database, key).catch(failureOf)),
+      type,
+      ttl,
+      expiry,
+      obstacles,
+      may,
+    };
+  }
+
+  // Returns { stored } for a value that is one text, and { body } for any other.
+  async readContent(type, may) {
+    const { Summary, Text } = typeNamed(type);
+    if (isText(type)) {
+      const stored = await call(this.database, Text || 'GET', this.key);
+      if (stored === null) throw new Error('The key has just been deleted.');
+      return { stored };
+    }
+    if (collections[type]) {
+      if (this.elements?.type !== type) this.elements = new Elements(this, type);
+      return { body: await this.elements.render(may) };
+    }
+    if (!Summary) return {};
+    const properties = pairs(await call(this.database, Summary, this.key));
+    return {
+      body: table(
+        ['property', '#value'],
+        properties.map((row) => row.map(readable)),
+      ),
+    };
+  }
+
+  draw() {
+    const { slots } = this;
+    const {
+      head,
+      body,
+      groups,
+      stored,
+      type,
+      ttl,
+      expiry,
+      obstacles,
+      may = () => false,
+    } = this.view;
+    patchChildren(slots.head, head);
+    if (stored === undefined) patchChildren(slots.body, body);
+    else this.drawText();
+    // A changed text stays visible even if the key is gone, so that the user can copy it.
+    place(slots.text, (stored !== undefined || this.text.changed) && this.text.field);
+
+    const mainAction = isText(type) ? 'set' : collections[type] && 'remove';
+    const obstacle = mainAction && obstacles[mainAction];
+    patchChildren(
+      slots.foot,
+      may('add') && this.elements.addForm(),
+      groups,
+      obstacle ? note(`Cannot edit: ${obstacle}`) : null,
+    );
+
+    const mayExpire = may('expire') && ttl !== undefined;
+    this.ttl.show(ttl >= 0 ? String(Math.ceil(ttl / 1000)) : '', expiry);
+    this.ttl.field.required = ttl >= 0 && !may('persist');
+    place(slots.ttl, mayExpire && this.ttlLabel);
+    const maySet = stored !== undefined && !this.text.field.readOnly;
+    const button = (text, onclick, style) =>
+      h('button', { type: 'button', class: style, onclick }, text);
+    patchChildren(
+      slots.buttons,
+      (maySet || mayExpire) && h('button', { class: 'main' }, 'Save'),
+      button('Reload', () => this.reload()),
+      may('rename') && button('Rename', () => this.rename()),
+      may('delete') && button('Delete', () => this.remove(), 'danger'),
+    );
+  }
+
+  // Draws a string or a JSON document. A string that contains JSON is pretty-printed until the user
+  // asks for the raw text, because saving it with other whitespace would change it.
+  drawText() {
+    const { stored, type, may } = this.view;
+    const { field } = this.text;
+    const isDocument = type !== 'string';
+    const obstacle = whyNotEditable(stored);
+    const text = readable(stored);
+    this.text.show((isDocument && indentJSON(text)) || text, stored);
+    field.readOnly = !may('set') || Boolean(obstacle);
+    field.ariaLabel = isDocument ? 'Document' : 'Value';
+
+    const json = isDocument ? null : indentJSON(field.value);
+    field.hidden = json !== null && !this.showsRaw;
+    const onSelect = (i) => {
+      this.showsRaw = i === 1;
+      this.drawText();
+    };
+    patchChildren(
+      this.slots.body,
+      obstacle && note(obstacle),
+      json !== null &&
+        h('div', { class: 'tools' }, toggleGroup(['JSON', 'raw'], +!field.hidden, onSelect)),
+      field.hidden && h('pre', { class: 'json', tabindex: 0 }, json),
+    );
+  }
+
+  setFilter(text) {
+    this.filter = text;
+    this.onFilter(text);
+  }
+
+  // Handles the submission of a form by calling work(apply), where apply sends an edit of this key. It
+  // ignores further submissions until the result is shown. After a failure, the view stays as it is.
+  async submit(event, work) {
+    event.preventDefault();
+    if (this.submitting) return;
+    this.submitting = true;
+    const fields = this.root.querySelectorAll(':read-write');
+    const setReadOnly = (value) => fields.forEach((field) => (field.readOnly = value));
+    setReadOnly(true);
+    this.problem.textContent = '';
+    try {
+      await work((edit) => this.editor.apply({ key: this.key, type: this.view.type, ...edit }));
+      setReadOnly(false);
+      await this.load();
+    } catch (error) {
+      setReadOnly(false);
+      this.problem.textContent = error.message;
+      if (!this.root.checkVisibility()) notify(`${this.name}: ${error.message}`, true);
+    }
+    this.submitting = false;
+  }
+
+  // Returns a function with which a dialog sends an edit of this key, and which then redraws the key.
+  dialogEditor() {
+    const editor = new Editor(this.database);
+    const { type } = this.view;
+    this.problem.textContent = '';
+    return (edit) => editor.apply({ key: this.key, type, ...edit }).finally(() => this.load());
+  }
+
+  // Saves the text and the TTL together, whichever of them have changed.
+  async save(apply) {
+    const { text, ttl } = this;
+    if (!text.changed && !ttl.changed) {
+      notify('There are no unsaved changes.');
+      return;
+    }
+    await apply({
+      action: text.changed ? 'set' : 'expire',
+      ...(text.changed && { value: toBytes(text.field.value), shown: text.shown }),
+      ...(ttl.changed && { ttl: ttl.field.value.trim(), shownExpiry: ttl.shown }),
+    });
+    text.release();
+    ttl.release();
+    notify(`Saved ${this.name}.`);
+  }
+
+  rename() {
+    const field = h('input', { value: this.name, required: true, 'aria-label': 'New name' });
+    const apply = this.dialogEditor();
+    const text = h('span', { class: 'fields' }, field);
+    confirmAction({ question: `Rename ${this.name}`, text, button: 'Rename' }, async () => {
+      const newKey = parseName(field.value);
+      await apply({ action: 'rename', newKey });
+      notify(`Renamed ${this.name} to ${formatName(newKey)}.`);
+      this.onRename(newKey);
+    });
+    field.select();
+  }
+
+  remove() {
+    const apply = this.dialogEditor();
+    const shown = this.view.stored === undefined ? undefined : this.text.shown;
+    const text = 'The key and its value will be deleted from all nodes.';
+    confirmAction(
+      { question: `Delete ${this.name}?`, text, button: 'Delete', danger: true },
+      async () => {
+        await apply({ action: 'delete', shown });
+        notify(`Deleted ${this.name}.`);
       },
-      name,
-    ),
-  );
-  return h('div', { class: 'choice', role: 'group' }, buttons);
+    );
+  }
 }
