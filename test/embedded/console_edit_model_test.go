@@ -67,7 +67,11 @@ func (k modelKey) normalized() string {
 	if k.kind != "list" {
 		slices.SortFunc(items, func(a, b modelItem) int { return cmp.Compare(a.name, b.name) })
 	}
-	return fmt.Sprintf("%s %#v expiring at %d", k.kind, items, k.expiry)
+	text := fmt.Sprintf("%s expiring at %d:", k.kind, k.expiry)
+	for _, item := range items {
+		text += fmt.Sprintf(" %q=%q expiring at %d,", item.name, item.value, item.expiry)
+	}
+	return text
 }
 
 type editModel struct {

@@ -25,14 +25,14 @@ func TestConsole_ShowsTheHistoryOfAKeyOnRequest(t *testing.T) {
 	})
 	runScript(t, n, `for i = 1, 300 do redis.call('SET', 'gone', i) end`)
 	send(t, n.Addr(), "FLUSHALL")
-	runScript(t, n, `redis.call('HSET', 'cart', 'note', '<b>two words</b>', 'photo', string.rep('x', 5000))`)
+	runScript(t, n, `redis.call('HSET', 'cart', 'note', '<b>two  words</b>', 'photo', string.rep('x', 5000))`)
 	const history = `document.querySelector('.history').innerText`
 
 	p := browser.Open(t, pageURL(n, "keys/0/cart"))
 	p.Resize(1280, 1000)
 	p.Wait(`document.querySelector('.elements')`)
 	clickButton(p, ".history", "Show history")
-	p.Wait(`/the beginning.*HSET cart note "<b>two words.*KiB more.*FLUSHALL, by default/s.test(` + history + `)`)
+	p.Wait(`/the beginning.*HSET cart note "<b>two  words.*KiB more.*FLUSHALL, by default/s.test(` + history + `)`)
 	// The long value must not make the table scroll horizontally.
 	p.Wait(`(e => e.scrollWidth <= e.clientWidth)(document.querySelector('.history .wide'))`)
 

@@ -171,9 +171,7 @@ func TestConsole_HashIsShownToAUserWhoMayNotReadItsExpiry(t *testing.T) {
 	if reply := send(t, n.Addr(), "ACL", "SETUSER", "default", "-hpttl"); reply[0] == '-' {
 		t.Fatalf("ACL SETUSER failed: %s", reply)
 	}
-	p := browser.Open(t, "about:blank")
-	p.ExpectForbidden()
-	p.Go(pageURL(n, "keys/0/user"))
+	p := browser.Open(t, pageURL(n, "keys/0/user"))
 	p.Wait(elements + `.join() === 'name Ann'`)
 }
 
