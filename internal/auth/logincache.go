@@ -29,10 +29,16 @@ func newLoginCache() *loginCache {
 
 // matches reports whether the login identified by mac is known to match one of the hashes.
 func (c *loginCache) matches(mac [sha256.Size]byte, hashes passwords) bool {
+	_, ok := c.find(mac, hashes)
+	return ok
+}
+
+// find is like matches, but also returns the matching hash.
+func (c *loginCache) find(mac [sha256.Size]byte, hashes passwords) (pwHash, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	hash, known := c.verified[mac]
-	return known && slices.ContainsFunc(hashes, hash.equal)
+	return hash, known && slices.ContainsFunc(hashes, hash.equal)
 }
 
 // add records that the login identified by mac matched hash. If the cache is full, it evicts a

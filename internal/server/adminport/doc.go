@@ -15,9 +15,14 @@
 //
 //   - Apart from the console, it accepts only GET and HEAD requests, which do not change anything.
 //     See package console for how the console changes the cluster.
-//   - If users are configured, every path except /healthz and /readyz requires HTTP basic
-//     authentication as a user who may run INFO. Profiles require an administrator, because they
-//     expose memory contents. Failed logins count toward the same limit as on the client port.
+//   - If users are configured, metrics and statistics require HTTP basic authentication as a user
+//     who may run INFO. Profiles require an administrator, because they expose memory contents.
+//     Failed logins count toward the same limit as on the client port.
+//   - The console accepts any user, and checks the permissions itself. Scripts use basic
+//     authentication. The page signs in at /console/session and then uses a cookie (signin.go), which
+//     names a session in this process's memory (sessions.go). Only its files need no login.
+//   - A request that changes anything is rejected if it comes from another site, because browsers
+//     attach credentials to the requests of any web page (cross-site request forgery).
 //   - The console and profiles require TLS and a client certificate if the client port does.
 //   - Every path except /healthz and /readyz rejects host names that have not been configured.
 //     Otherwise a web page could read the responses through DNS rebinding.

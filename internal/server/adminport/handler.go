@@ -28,6 +28,8 @@ type handler struct {
 	opts    Options
 	mux     http.ServeMux
 	scrapes chan struct{} // holds one element for each request for /metrics that is in progress
+
+	sessions sessions
 }
 
 // newStartupHandler returns a handler for a process that has neither statistics nor users yet.
@@ -45,11 +47,7 @@ func newHandler(o Options) *handler {
 	h.mux.Handle("GET /metrics", h.guard(auth.Statistics, h.metrics))
 	h.mux.Handle("GET /api/v1/stats", h.guard(auth.Statistics, h.stats))
 	if o.Console != nil {
-		// "/{$}" matches only the root path. These patterns have no method, because the console
-		// also accepts requests that change the cluster.
-		console := h.guardData(h.guardWithUser(auth.Statistics, o.Console.ServeUser))
-		h.mux.Handle("/{$}", console)
-		h.mux.Handle("/console/", console)
+		h.routeConsole()
 	} else {
 		h.mux.Handle("GET /{$}", h.guard(auth.Statistics, h.stats))
 	}
@@ -59,10 +57,30 @@ func newHandler(o Options) *handler {
 	return h
 }
 
+// routeConsole adds the console's paths. Its files contain no data and include the login form, so
+// they do not require a login.
+func (h *handler) routeConsole() {
+	h.sessions = sessions{users: h.opts.Users, clock: time.Now, byID: map[sessionID]*session{}}
+	// Reject changes that come from other sites, because a browser attaches credentials to them.
+	var sameOrigin http.CrossOriginProtection
+	for pattern, serve := range map[string]http.HandlerFunc{
+		"GET /{$}":                h.opts.Console.ServeFile, // only the root path
+		"GET /console/page/":      h.opts.Console.ServeFile,
+		"GET /console/session":    h.describeSession,
+		"POST /console/session":   h.signIn,
+		"DELETE /console/session": h.signOut,
+		"/console/":               h.serveConsole,
+	} {
+		h.mux.Handle(pattern, h.guardData(h.guardHost(sameOrigin.Handler(serve))))
+	}
+}
+
 // ServeHTTP implements http.Handler.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
 	header.Set("Cache-Control", "no-store")
+	header.Set("Cross-Origin-Resource-Policy", "same-origin")
+	header.Set("Referrer-Policy", "no-referrer")
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'")
 	if h.opts.Buffers == nil {
@@ -76,7 +94,6 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // protected as the client port. It runs before the login, so a browser does not ask for a password.
 func (h *handler) guardData(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if the address is unknown
 		hasCertificate := r.TLS != nil && len(r.TLS.VerifiedChains) > 0
 		// If certificates are the only credentials, the console is limited to statistics instead.
 		usesPasswords := h.opts.Users != nil && h.opts.Users.Anonymous(netip.Addr{}) == nil
@@ -84,7 +101,7 @@ func (h *handler) guardData(next http.Handler) http.Handler {
 		case h.opts.RequireCertificate && usesPasswords && !hasCertificate:
 			http.Error(w, "like the client port, this page requires a client certificate: set admin-tls, "+
 				"and install the certificate in your browser", http.StatusForbidden)
-		case h.opts.RequireTLS && r.TLS == nil && !remote.Addr().Unmap().IsLoopback():
+		case h.opts.RequireTLS && r.TLS == nil && !remoteAddr(r).Unmap().IsLoopback():
 			http.Error(w, "like the client port, this page requires TLS: set admin-tls", http.StatusForbidden)
 		default:
 			next.ServeHTTP(w, r)
@@ -92,16 +109,8 @@ func (h *handler) guardData(next http.Handler) http.Handler {
 	})
 }
 
-// guard wraps next so that it serves only requests that use an allowed host name and come from a
-// user who may perform action.
-func (h *handler) guard(action auth.Action, next http.HandlerFunc) http.Handler {
-	return h.guardWithUser(action, func(w http.ResponseWriter, r *http.Request, _ *auth.User) { next(w, r) })
-}
-
-// guardWithUser is like guard, but also passes the authenticated user to next.
-func (h *handler) guardWithUser(
-	action auth.Action, next func(http.ResponseWriter, *http.Request, *auth.User),
-) http.Handler {
+// guardHost wraps next so that it serves only requests that use an allowed host name.
+func (h *handler) guardHost(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !h.allowsHost(r.Host) {
 			http.Error(w,
@@ -111,27 +120,58 @@ func (h *handler) guardWithUser(
 				http.StatusForbidden)
 			return
 		}
-		user, err := h.login(r, action)
-		var limited *auth.LimitedError
-		switch {
-		case err == nil && user.May(action):
-			h.serveAs(user, w, r, next)
-		case err == nil:
-			http.Error(w, user.Deny(r.URL.EscapedPath(), action).Error(), http.StatusForbidden)
-		case err == auth.ErrLoading && h.opts.State().Reason == wire.RemovedText:
-			// The node was removed from its cluster, so it will never finish loading the users.
-			http.Error(w, wire.RemovedText, http.StatusServiceUnavailable)
-		case err == auth.ErrLoading:
-			http.Error(w, auth.ErrLoading.Text, http.StatusServiceUnavailable)
-		case errors.As(err, &limited):
-			w.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(limited.RetryAfter.Seconds()))))
-			http.Error(w, limited.Error(), http.StatusTooManyRequests)
-		default:
-			w.Header().Set("WWW-Authenticate", `Basic realm="VegaDB", charset="UTF-8"`)
-			http.Error(w, "a user name and password are required (HTTP basic authentication)",
-				http.StatusUnauthorized)
-		}
+		next.ServeHTTP(w, r)
 	})
+}
+
+// guard wraps next so that it serves only requests that use an allowed host name and come from a
+// user who may perform action.
+func (h *handler) guard(action auth.Action, next http.HandlerFunc) http.Handler {
+	return h.guardHost(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		user, err := h.login(r, action)
+		switch {
+		case err != nil:
+			h.rejectLogin(w, err)
+		case !user.May(action):
+			http.Error(w, user.Deny(r.URL.EscapedPath(), action).Error(), http.StatusForbidden)
+		default:
+			h.serveAs(user, w, r, func(w http.ResponseWriter, r *http.Request, _ *auth.User) { next(w, r) })
+		}
+	}))
+}
+
+// rejectLogin responds to a request that could not be authenticated.
+func (h *handler) rejectLogin(w http.ResponseWriter, err error) {
+	var limited *auth.LimitedError
+	switch {
+	case err == auth.ErrLoading:
+		http.Error(w, h.loadingText(), http.StatusServiceUnavailable)
+	case errors.As(err, &limited):
+		w.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(limited.RetryAfter.Seconds()))))
+		http.Error(w, limited.Error(), http.StatusTooManyRequests)
+	case err == errSignIn:
+		// Without a challenge, the browser leaves it to the page to ask for a password.
+		http.Error(w, err.Error(), http.StatusUnauthorized)
+	default:
+		w.Header().Set("WWW-Authenticate", `Basic realm="VegaDB", charset="UTF-8"`)
+		http.Error(w, "a user name and password are required (HTTP basic authentication)",
+			http.StatusUnauthorized)
+	}
+}
+
+// loadingText explains why the users are not known.
+func (h *handler) loadingText() string {
+	if h.opts.State().Reason == wire.RemovedText {
+		// The node was removed from its cluster, so it will never finish loading the users.
+		return wire.RemovedText
+	}
+	return auth.ErrLoading.Text
+}
+
+// remoteAddr returns the client's IP address, or the zero value if it is unknown.
+func remoteAddr(r *http.Request) netip.Addr {
+	remote, _ := netip.ParseAddrPort(r.RemoteAddr)
+	return remote.Addr()
 }
 
 // serveAs calls next on behalf of user. If the user's permissions change while a long request such
@@ -166,7 +206,7 @@ func (h *handler) allowsHost(host string) bool {
 		slices.ContainsFunc(h.opts.Hosts, func(name string) bool { return strings.EqualFold(name, host) })
 }
 
-// login authenticates a request and returns its user. A request without credentials runs as the
+// login performs basic authentication and returns the user. A request without credentials runs as the
 // default user, provided that this user has no password and may perform action. Otherwise login
 // returns an error, which makes the browser prompt for credentials.
 func (h *handler) login(r *http.Request, action auth.Action) (*auth.User, error) {
@@ -174,8 +214,7 @@ func (h *handler) login(r *http.Request, action auth.Action) (*auth.User, error)
 	if users == nil {
 		return auth.Everybody(), nil
 	}
-	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if the address is unknown
-	addr := remote.Addr()
+	addr := remoteAddr(r)
 	// Open means that only the default user exists and has no password, in which case credentials
 	// are ignored.
 	if name, password, ok := r.BasicAuth(); ok && !users.Open() {

@@ -33,6 +33,8 @@ func TestConsole_IsAsWellProtectedAsTheClientPort(t *testing.T) {
 	}{
 		{false, "10.0.0.9:1", "/", nil, 403},
 		{false, "10.0.0.9:1", "/debug/pprof/", nil, 403},
+		{false, "10.0.0.9:1", "/console/session", nil, 403},
+		{true, "10.0.0.9:1", "/console/session", encrypted, 403},
 		{false, "10.0.0.9:1", "/metrics", nil, 200},
 		{false, "127.0.0.1:1", "/", nil, 200},
 		{false, "10.0.0.9:1", "/", encrypted, 200},
@@ -134,6 +136,8 @@ func TestAbout_DescribesANode(t *testing.T) {
 // echoConsole is a Console that echoes the request's method, path and user name.
 type echoConsole struct{}
 
+func (echoConsole) ServeFile(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "file") }
+
 func (echoConsole) ServeUser(w http.ResponseWriter, r *http.Request, user *auth.User) {
 	fmt.Fprint(w, r.Method, " ", r.URL.Path, " ", user.Name)
 }
@@ -141,8 +145,8 @@ func (echoConsole) ServeUser(w http.ResponseWriter, r *http.Request, user *auth.
 func TestConsole_ReceivesTheAuthenticatedUser(t *testing.T) {
 	o := options(busyNode())
 	o.Console = echoConsole{}
-	if got := get(t, newHandler(o), "/", "", "").Body.String(); got != "GET / default" {
-		t.Errorf("GET / without users = %q, want the console to see the default user", got)
+	if got := get(t, newHandler(o), "/console/x", "", "").Body.String(); got != "GET /console/x default" {
+		t.Errorf("GET /console/x without users = %q, want the console to see the default user", got)
 	}
 	o.Users = threeUsers(t)
 	h := newHandler(o)
@@ -187,7 +191,9 @@ func TestHandler_RequiresAuthenticationExceptForHealthChecks(t *testing.T) {
 	}{
 		{"/healthz", map[string]int{none: 200, wrong: 200, "rea": 200}},
 		{"/readyz", map[string]int{none: 200, wrong: 200, "rea": 200}},
-		{"/", map[string]int{none: 401, wrong: 401, "rea": 200, "wes": 200, "ann": 200}},
+		{"/", map[string]int{none: 200}},
+		{"/console/page/main.js", map[string]int{none: 200}},
+		{"/console/x", map[string]int{none: 401, wrong: 401, "rea": 200, "wes": 200, "ann": 200}},
 		{"/metrics", map[string]int{none: 401, wrong: 401, "rea": 200, "ann": 200}},
 		{"/api/v1/stats", map[string]int{none: 401, wrong: 401, "rea": 200, "ann": 200}},
 		{"/debug/pprof/", map[string]int{none: 401, wrong: 401, "rea": 403, "wes": 403, "ann": 200}},
@@ -251,7 +257,10 @@ func TestHandler_UnknownHostNamesAreRejected(t *testing.T) {
 		"db1.example.com:8343": true, "DB1.example.com.": true,
 		"attacker.example:8343": false, "example.com": false, "127.0.0.1.attacker.example": false, "localhost.attacker.example:8343": false,
 	} {
-		for path, guarded := range map[string]bool{"/": true, "/metrics": true, "/api/v1/stats": true, "/healthz": false, "/readyz": false} {
+		for path, guarded := range map[string]bool{
+			"/": true, "/console/x": true, "/console/session": true, "/metrics": true, "/api/v1/stats": true,
+			"/healthz": false, "/readyz": false,
+		} {
 			r := httptest.NewRequest(http.MethodGet, path, nil)
 			r.Host = host
 			w := httptest.NewRecorder()

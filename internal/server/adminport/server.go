@@ -48,8 +48,10 @@ type Options struct {
 
 // Console serves the web console, which consists of / and all paths under /console/.
 type Console interface {
+	// ServeFile serves / and the files under /console/page/, which do not require a login.
+	ServeFile(w http.ResponseWriter, r *http.Request)
 	// ServeUser handles a request from an authenticated user, or from the default user if that user
-	// has no password.
+	// has no password. It must check the user's permissions.
 	ServeUser(w http.ResponseWriter, r *http.Request, user *auth.User)
 }
 
