@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	cdpbrowser "github.com/chromedp/cdproto/browser"
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 )
@@ -163,6 +164,25 @@ func (p *Page) Insert(text string) {
 	}
 }
 
+// Upload chooses a file in the file input that matches a CSS selector.
+func (p *Page) Upload(selector, path string) {
+	p.t.Helper()
+	p.do(chromedp.SetUploadFiles(chromedp.CSS(selector), []string{path}))
+}
+
+// SaveDownloads makes the browser save the page's downloads in a new directory, which it returns.
+func (p *Page) SaveDownloads() (dir string) {
+	p.t.Helper()
+	dir = p.t.TempDir()
+	_, err := chromedp.CallBrowser(p.ctx, cdpbrowser.SetDownloadBehavior, cdpbrowser.SetDownloadBehaviorParams{
+		Behavior: "allow", DownloadPath: dir, BrowserContextID: chromedp.FromContext(p.ctx).BrowserContextID,
+	})
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	return dir
+}
+
 // Screenshot saves a picture of the page as NAME.png in the directory $SCREENSHOTS. It does nothing
 // if that variable is not set.
 func (p *Page) Screenshot(name string) {
@@ -200,15 +220,24 @@ func (p *Page) Click(selector string) {
 // Press sends keystrokes to the focused element.
 func (p *Page) Press(keys string) { p.t.Helper(); p.do(chromedp.KeyEvent(keys)) }
 
-// Wait waits until a JavaScript expression is true.
+// Wait waits until a JavaScript expression is true. The page may be reloaded in the meantime.
 func (p *Page) Wait(expression string) {
 	p.t.Helper()
-	_, err := chromedp.Run(p.ctx, chromedp.Poll[any](expression,
-		chromedp.WithPollingTimeout(stepTimeout), chromedp.WithPollingInterval(pollInterval)))
-	if err != nil {
-		text, _ := chromedp.Run(p.ctx, chromedp.Evaluate[string]("document.body.innerText"))
-		p.t.Fatalf("waiting for %s: %v\npage text:\n%s", expression, err, text)
+	ctx, cancel := context.WithTimeout(p.ctx, stepTimeout)
+	defer cancel()
+	var problem error
+	for ctx.Err() == nil {
+		holds, err := chromedp.Run(ctx, chromedp.Evaluate[bool]("Boolean("+expression+")"))
+		if holds {
+			return
+		}
+		if ctx.Err() == nil {
+			problem = err
+		}
+		time.Sleep(pollInterval)
 	}
+	text, _ := chromedp.Run(p.ctx, chromedp.Evaluate[string]("document.body.innerText"))
+	p.t.Fatalf("timed out waiting for %s (last error: %v)\npage text:\n%s", expression, problem, text)
 }
 
 // Value returns the value of a JavaScript expression.

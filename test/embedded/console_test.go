@@ -152,7 +152,7 @@ func TestConsole_PageLoadsItsFilesFromTheNodeOnly(t *testing.T) {
 		}
 	}
 	for _, file := range []string{"theme.css", "style.css", "main.js", "dom.js", "chart.js"} {
-		b.want(200, "GET", "/console/"+file, "")
+		b.want(200, "GET", "/console/page/"+file, "")
 	}
 	r, _ := http.NewRequest("GET", "http://"+b.node.AdminAddr()+"/", nil)
 	r.SetBasicAuth("rea", "rea")
@@ -402,8 +402,11 @@ func TestConsole_LiveShowsWhatTheUserMayDo(t *testing.T) {
 	b := startConsole(t, config.ConsoleRead)
 	var live console.Live
 	for user, want := range map[string]console.Permissions{
-		"ann": {User: "ann", Administrator: true, History: true, MemoryScan: true, Read: true, Backup: true},
-		"rea": {User: "rea", MemoryScan: true, Read: true},
+		"ann": {
+			User: "ann", Administrator: true, Statistics: true, Clients: true, History: true, MemoryScan: true,
+			Read: true, Backup: true,
+		},
+		"rea": {User: "rea", Statistics: true, Clients: true, MemoryScan: true, Read: true},
 	} {
 		if err := json.Unmarshal([]byte(b.as(user).want(200, "GET", "/console/live", "")), &live); err != nil {
 			t.Fatal(err)
@@ -442,7 +445,7 @@ func TestConsole_RateLimitsEachAddress(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := startConsole(t, config.ConsoleRead)
 		for range 1300 {
-			if code, _ := b.send("GET", "/console/dom.js", ""); code == 429 {
+			if code, _ := b.send("GET", "/console/slow", ""); code == 429 {
 				return
 			}
 		}

@@ -140,6 +140,7 @@ func describe(v *status.View) *Cluster {
 		Paused:        st.Paused,
 		Replicas:      st.Replicas,
 		Total:         len(st.Partitions),
+		Partitions:    []Partition{},
 		Moves:         st.Moves[:min(len(st.Moves), maxMoves)],
 		MovesMore:     max(0, len(st.Moves)-maxMoves) + st.MovesWaiting,
 		Differences:   v.Differences(),

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"net/http"
@@ -115,6 +116,10 @@ func (c *Console) command(w http.ResponseWriter, r *http.Request) {
 	}
 	c.respondWith(w, r, request.Database, func(cn *connection) (any, error) {
 		result, err := cn.do(args...)
+		if spec, _ := c.opts.Commands.Resolve(args); spec.Name == "info" {
+			// INFO and CLUSTER INFO end their lines with CRLF. In any other reply, a CR is data.
+			result.Bulk = bytes.ReplaceAll(result.Bulk, []byte("\r\n"), []byte("\n"))
+		}
 		// Kind is the RESP type byte, and '-' marks an error.
 		return commandReply{Text: replyText(&result), Failed: result.Kind == '-'}, err
 	})

@@ -4,13 +4,14 @@ import (
 	"context"
 	"embed"
 	"encoding/json"
+	"errors"
 	"io"
-	"io/fs"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -85,11 +86,11 @@ type Console struct {
 	sending  sync.Mutex    // held while a backup is being sent
 	cache    statusCache
 	edits    recentEdits
-	guard    http.CrossOriginProtection
 	cancel   context.CancelFunc
 	done     sync.WaitGroup
 
 	searchingLog chan struct{} // semaphore that allows one change log search at a time
+	downloads    downloads
 }
 
 //go:embed page
@@ -111,34 +112,29 @@ func New(o Options) *Console {
 		scanning:     make(chan struct{}, maxScans),
 	}
 	c.recorder.freeDisk = o.FreeDisk
-	files, err := fs.Sub(page, "page")
-	if err != nil {
-		panic(err) // impossible, because the directory is embedded
-	}
-	c.mux.Handle("GET /{$}", http.FileServerFS(files))
-	c.mux.Handle("GET /console/", http.StripPrefix("/console", http.FileServerFS(files)))
-	c.mux.HandleFunc("GET /console/theme.css", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "text/css; charset=utf-8")
-		w.Write(theme.CSS)
-	})
 	for pattern, serve := range map[string]http.HandlerFunc{
 		"GET /console/live":          c.live,
-		"GET /console/cluster":       c.cluster,
-		"GET /console/activity":      c.activity,
+		"GET /console/cluster":       c.requireStatistics(c.cluster),
+		"GET /console/activity":      c.requireStatistics(c.activity),
 		"GET /console/slow":          c.slow,
 		"GET /console/clients":       c.clients,
 		"POST /console/disconnect":   c.disconnect,
 		"POST /console/keys":         c.keys,
-		"POST /console/locate":       c.locate,
+		"POST /console/locate":       c.requireStatistics(c.locate),
 		"POST /console/pipeline":     c.pipeline,
 		"POST /console/edit":         c.edit,
 		"POST /console/editable":     c.editable,
 		"POST /console/memory":       c.memory,
+		"POST /console/review":       c.review,
 		"POST /console/command":      c.command,
 		"POST /console/consequences": c.consequences,
 		"POST /console/admin":        c.admin,
 		"POST /console/backup":       c.backup,
 		"POST /console/history":      c.history,
+
+		"POST /console/downloads":          c.createDownload,
+		"GET /console/downloads/{id}":      c.downloadState,
+		"GET /console/downloads/{id}/file": c.downloadFile,
 	} {
 		c.mux.Handle(pattern, serve)
 	}
@@ -157,28 +153,45 @@ func (c *Console) Close() {
 
 // policy is the Content-Security-Policy. It allows the page to load only its own files.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; " +
-	"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+	"connect-src 'self'; form-action 'none'; base-uri 'none'; frame-ancestors 'none'"
+
+// ServeFile serves the page and its files. It implements adminport.Console.
+func (c *Console) ServeFile(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Security-Policy", policy)
+	switch name := strings.TrimPrefix(r.URL.Path, "/console/"); name {
+	case "/":
+		http.ServeFileFS(w, r, page, "page/index.html")
+	case "page/theme.css":
+		w.Header().Set("Content-Type", "text/css; charset=utf-8")
+		w.Write(theme.CSS)
+	default:
+		http.ServeFileFS(w, r, page, name)
+	}
+}
 
 // userKey is the context key for a request's authenticated user.
 type userKey struct{}
 
 // ServeUser handles a request from an authenticated user. It implements adminport.Console.
 func (c *Console) ServeUser(w http.ResponseWriter, r *http.Request, user *auth.User) {
-	w.Header().Set("Content-Security-Policy", policy)
-	w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
-	w.Header().Set("Referrer-Policy", "no-referrer")
 	if err := c.requests.Take(addressOf(r).Addr()); err != nil {
 		w.Header().Set("Retry-After", "1")
 		http.Error(w, "too many requests from this address; the limit is "+
 			strconv.Itoa(requestsPerMinute)+" per minute", http.StatusTooManyRequests)
 		return
 	}
-	// Reject POST requests from other sites, to which the browser would attach saved credentials.
-	if err := c.guard.Check(r); err != nil {
-		http.Error(w, "cross-origin requests are not allowed", http.StatusForbidden)
-		return
-	}
 	c.mux.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), userKey{}, user)))
+}
+
+// requireStatistics wraps next so that it serves only users who may see the cluster's state.
+func (c *Console) requireStatistics(next http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if user := userOf(r); !c.permissions(user).Statistics {
+			http.Error(w, user.Deny(r.URL.Path, auth.Statistics).Error(), http.StatusForbidden)
+			return
+		}
+		next(w, r)
+	}
 }
 
 func userOf(r *http.Request) *auth.User { return r.Context().Value(userKey{}).(*auth.User) }
@@ -194,6 +207,8 @@ func addressOf(r *http.Request) netip.AddrPort {
 type Permissions struct {
 	User          string `json:"user"`
 	Administrator bool   `json:"administrator"` // according to the ACL, regardless of the console setting
+	Statistics    bool   `json:"statistics"`    // may see charts, events and the state of the cluster
+	Clients       bool   `json:"clients"`       // may see some part of the Clients page
 	History       bool   `json:"history"`       // may read the change log
 	MemoryScan    bool   `json:"memoryScan"`    // may measure the memory usage of all keys
 	Read          bool   `json:"read"`          // may browse keys and run read commands
@@ -210,6 +225,8 @@ func (c *Console) permissions(user *auth.User) Permissions {
 	return Permissions{
 		User:          user.Name,
 		Administrator: user.MayAdmin(),
+		Statistics:    user.May(auth.Statistics),
+		Clients:       user.May(auth.Statistics) || user.May(auth.ListClients),
 		History:       request.MayReadPast(user),
 		MemoryScan:    request.AuthorizeMemoryScan(user) == nil,
 		Read:          access != config.ConsoleNone,
@@ -220,10 +237,12 @@ func (c *Console) permissions(user *auth.User) Permissions {
 	}
 }
 
-// Live is the reply to /console/live.
+// Live is the reply to /console/live. For a user who may not see statistics, Facts only identifies
+// the node, and About and Reports are empty.
 type Live struct {
 	Permissions Permissions        `json:"rights"`
-	Facts       stats.Facts        `json:"facts"` // excluding command and cluster statistics
+	AccessSince uint64             `json:"access_since"` // see auth.User.AccessSince
+	Facts       stats.Facts        `json:"facts"`        // excluding command and cluster statistics
 	State       string             `json:"state"`
 	About       [][2]string        `json:"about"`   // label and value pairs
 	Reports     map[string]*Report `json:"reports"` // keyed by node ID; omits nodes that did not respond
@@ -240,18 +259,27 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 		// An invalid time becomes 0, which requests all of the node's data.
 		request.Since[id], _ = strconv.ParseInt(values[0], 10, 64)
 	}
-	reply := Live{Permissions: c.permissions(userOf(r)), Types: c.typeViews(), Reports: c.reports(r, &request)}
+	user := userOf(r)
+	state := c.opts.Source.State()
+	reply := Live{
+		Permissions: c.permissions(user), AccessSince: user.AccessSince(),
+		State: adminport.Describe(state), Types: c.typeViews(),
+	}
 	if c.opts.Access() != config.ConsoleWrite {
 		reply.Advice = c.readOnlyError().Error()
 	}
-	reply.Facts = c.recorder.lastFacts()
-	state := c.opts.Source.State()
-	reply.State = adminport.Describe(state)
-	reply.About = adminport.About(reply.Facts, c.opts.Clock())
-	reply.Facts.Commands = nil
-	reply.Facts.Cluster = nil
-	reply.Facts.Log.Fsync = stats.Histogram{}
-	reply.Facts.State = state
+	if reply.Permissions.Statistics {
+		reply.Reports = c.reports(r, &request)
+		reply.Facts = c.recorder.lastFacts()
+		reply.About = adminport.About(reply.Facts, c.opts.Clock())
+		reply.Facts.Commands = nil
+		reply.Facts.Cluster = nil
+		reply.Facts.Log.Fsync = stats.Histogram{}
+		reply.Facts.State = state
+	} else {
+		node := c.recorder.lastFacts().Node
+		reply.Facts.Node = stats.Node{Name: node.Name, NodeID: node.NodeID, Addr: node.Addr}
+	}
 	writeJSON(w, reply)
 }
 
@@ -268,11 +296,14 @@ func readJSON(w http.ResponseWriter, r *http.Request, dst any, maxBytes int64) b
 	}
 	decoder := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBytes))
 	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(dst); err != nil {
+	err := decoder.Decode(dst)
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		http.Error(w, "the request exceeds the console's limit of "+strconv.FormatInt(maxBytes>>10, 10)+
+			" KiB; use vega-client or redis-cli instead", http.StatusRequestEntityTooLarge)
+	} else if err != nil {
 		http.Error(w, "invalid JSON in the request body: "+err.Error(), http.StatusBadRequest)
-		return false
 	}
-	return true
+	return err == nil
 }
 
 func writeJSON(w http.ResponseWriter, v any) {

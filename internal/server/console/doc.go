@@ -11,7 +11,7 @@
 // these endpoints:
 //
 //	GET  /                      the page
-//	GET  /console/…             the page's static files
+//	GET  /console/page/…        the page's static files
 //	GET  /console/live          recent samples and events from all nodes, and the user's permissions
 //	GET  /console/cluster       nodes, partitions, moves, and differences between nodes
 //	GET  /console/activity      hot keys on all nodes
@@ -20,6 +20,7 @@
 //	POST /console/disconnect    closes the connections of one of those clients
 //	POST /console/keys          searches keys incrementally by pattern and type
 //	POST /console/locate        returns a key's slot, partition, leader and replicas
+//	POST /console/review        describes commands that the user has typed, without executing them
 //	POST /console/command       executes a command typed by the user
 //	POST /console/pipeline      executes the commands that the page uses to read values
 //	POST /console/edit          changes keys if they still are as the page showed them (see edit.go)
@@ -28,6 +29,7 @@
 //	POST /console/admin         executes an admin request of the native protocol
 //	POST /console/consequences  describes what such a request would do, without executing it
 //	POST /console/backup        downloads a tar archive of the whole cluster
+//	     /console/downloads…    the same backup for the page, with its progress (see backup.go)
 //	POST /console/history       lists the most recent changes to a key (see request.MayReadPast)
 //
 // # Cluster-wide data
@@ -39,16 +41,15 @@
 //
 // # Access control
 //
-// The admin server checks the host name, user name and password before a request reaches this
-// package. The request must then pass three more checks:
+// The admin server checks the host name, the request's origin and the login before a request reaches
+// this package. It also serves /console/session, through which the page signs in and out. The
+// request must then pass two more checks:
 //
 //   - The user's ACL rules apply, exactly as on the client port, because the console executes
-//     commands as that user on a connection to this node.
+//     commands as that user on a connection to this node. Every other endpoint requires the
+//     permission for an equivalent command, such as INFO for statistics.
 //   - The console setting limits what anyone can do. By default the console is read-only, even for
 //     administrators.
-//   - A request that changes anything must come from the console's own page. The password alone is
-//     not sufficient, because browsers attach saved credentials to requests made by any web page
-//     (cross-site request forgery).
 //
 // # Overhead
 //

@@ -66,9 +66,9 @@ func jsonValue(r *reply) any {
 // replyText formats a reply as redis-cli does, except that printable multi-line text is shown
 // without quoting.
 func replyText(r *reply) string {
-	text := strings.ReplaceAll(string(r.Bulk), "\r\n", "\n")
-	if r.Kind == '$' && strings.Contains(text, "\n") &&
-		resp.Readable([]byte(strings.TrimSpace(text))) == strings.TrimSpace(text) {
+	text := string(r.Bulk)
+	lines := strings.Trim(text, "\n")
+	if r.Kind == '$' && strings.Contains(text, "\n") && resp.Readable([]byte(lines)) == lines {
 		return text // a report such as INFO or CLIENT LIST
 	}
 	var out strings.Builder

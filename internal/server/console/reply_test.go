@@ -22,8 +22,10 @@ func TestReplies_AreShownAsInRedisCLI(t *testing.T) {
 		":42\r\n":        "(integer) 42",
 		"$-1\r\n":        "(nil)",
 		"$3\r\na\"b\r\n": `"a\"b"`,
-		// Multi-line text, such as the output of INFO, is not quoted.
-		"$8\r\na:1\r\nb:2\r\n":                "a:1\nb:2",
+		// Multi-line text, such as the output of INFO, is not quoted unless that would hide a CR.
+		"$7\r\na:1\nb:2\r\n":                  "a:1\nb:2",
+		"$4\r\na\r\nb\r\n":                    `"a\r\nb"`,
+		"$4\r\na\nb\r\r\n":                    `"a\nb\r"`,
 		"*0\r\n":                              "(empty array)",
 		"*2\r\n$1\r\na\r\n*2\r\n:1\r\n:2\r\n": "1) \"a\"\n2) 1) (integer) 1\n   2) (integer) 2",
 	} {

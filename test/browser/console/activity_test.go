@@ -67,3 +67,30 @@ func TestConsole_NoPageClipsATable(t *testing.T) {
 		}
 	}
 }
+
+func TestActivity_ShowsNothingThatIsOutOfDate(t *testing.T) {
+	cfg := vegadb.DefaultConfig()
+	cfg.Partitions = 2
+	c := startCluster(t, 1, cfg)
+	admin := resptest.Dial(t, c.Addrs()[0])
+	addSlowRequest := func() {
+		admin.DoAll("CONFIG SET slowlog-log-slower-than 0", "SET slow-key v", "CONFIG SET slowlog-log-slower-than 60000000")
+	}
+	p := browser.Open(t, pageURL(c.Nodes()[0], "activity"))
+	addSlowRequest()
+	waitForText(p, ".slow", "slow-key")
+	admin.Words("SLOWLOG RESET")
+	waitForText(p, ".slow", "The slow log is empty")
+	addSlowRequest()
+	waitForText(p, ".slow", "slow-key")
+
+	p.ExpectError("net::ERR_")
+	p.ExpectError("status of 50")
+	if err := c.Crash(0); err != nil {
+		t.Fatal(err)
+	}
+	for _, card := range []string{".slow", ".hot"} {
+		waitForText(p, card, "Cannot update this list")
+	}
+	p.Wait(`!document.querySelector('#activity table')`)
+}

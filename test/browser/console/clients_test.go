@@ -38,7 +38,8 @@ func TestConsole_ClientsPageGroupsAndDisconnectsAClient(t *testing.T) {
 
 	admin.Words("CONFIG SET console write")
 	p.Wait(row + `?.querySelector('button')`)
-	browser.Value[any](p, row+`.querySelector('button').click(), null`)
+	waitForRedraw(p)
+	p.ClickElement(row+`.querySelector('button')`, 2)
 	p.Click("dialog .main")
 	p.Wait(`document.querySelector('#told').textContent === 'Closed 2 connections.'`)
 	p.Wait(`!` + row)
@@ -49,7 +50,7 @@ func TestConsole_ClientsPageGroupsAndDisconnectsAClient(t *testing.T) {
 	}
 	p.Wait(text + `.includes('secret-key')`)
 	admin.Words("CONFIG SET console none")
-	p.Wait(`['.clients', '.keys'].every(card => document.querySelector('#clients ' + card).textContent.includes('Hidden'))`)
+	p.Wait(`['.clients', '.keys'].every(card => document.querySelector('#clients ' + card)?.textContent.includes('Hidden'))`)
 	browser.Value[any](p, `fetch('/console/clients').then(r => r.text()).then(body => window.body = body), null`)
 	p.Wait(`window.body`)
 	for _, secret := range []string{"secret-key", "default", `"host"`} {

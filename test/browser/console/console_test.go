@@ -44,32 +44,6 @@ func TestConsole_ChartsMoveUnderLoad(t *testing.T) {
 	}
 }
 
-func TestConsole_DrainButtonDrainsANode(t *testing.T) {
-	cfg := vegadb.DefaultConfig()
-	cfg.Partitions = 8
-	cfg.Console = config.ConsoleWrite
-	cfg.Replicas = 2
-	c := startCluster(t, 3, cfg)
-	put(t, connect(t, c.Addrs()[0], client.Options{}), "a", "b", "c")
-	p := browser.Open(t, pageURL(c.Nodes()[0], "cluster"))
-	const lastRow = `document.querySelector('#cluster tbody tr:last-child')`
-	// Click Drain for the last node. Nothing may happen until the dialog is confirmed.
-	p.Wait(lastRow + `?.textContent.includes('Drain')`)
-	p.Click("#cluster tbody tr:last-child button")
-	p.Wait(`document.querySelector('dialog[open]')?.textContent.includes('move to other nodes')`)
-	if text := browser.Value[string](p, lastRow+`.textContent`); strings.Contains(text, "draining") {
-		t.Fatal("the drain started before the dialog was confirmed")
-	}
-	p.Click("dialog .main")
-	p.Wait(lastRow + `.textContent.includes('draining')`)
-	// The drain is complete when the node's leader and replica counts have both dropped to zero.
-	p.Wait(lastRow + `.children[4].textContent === '0' && ` + lastRow + `.children[3].textContent === '0'`)
-	p.Click("#cluster tbody tr:last-child button") // the button is now "Cancel drain"
-	p.Wait(`document.querySelector('dialog[open]')`)
-	p.Click("dialog .main")
-	p.Wait(lastRow + `.textContent.includes('active')`)
-}
-
 func TestConsole_KeyBrowserFindsAKeyAndChangesIt(t *testing.T) {
 	n := startNode(t)
 	db := connect(t, n.Addr(), client.Options{})

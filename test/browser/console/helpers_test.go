@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
@@ -96,7 +95,16 @@ func usersFile(t *testing.T, rules map[string]string) string {
 // openAs opens one of n's pages, and signs in as a user from a usersFile.
 func openAs(t *testing.T, n *vegadb.Node, page, user string) *browser.Page {
 	t.Helper()
-	return browser.Open(t, strings.Replace(pageURL(n, page), "http://", "http://"+user+":"+password+"@", 1))
+	p := browser.Open(t, pageURL(n, page))
+	signIn(p, user)
+	return p
+}
+
+// signIn fills in the login form, and waits until the console is shown.
+func signIn(p *browser.Page, user string) {
+	p.Wait(`document.activeElement?.name === 'user'`)
+	p.Press(user + "\t" + password + "\r")
+	p.Wait(`document.querySelector('#nav [aria-current]')`)
 }
 
 // waitForRedraw waits until the page has been redrawn twice. The page is redrawn whenever it has

@@ -1,10 +1,10 @@
 // The Clients page, which shows the busiest clients, commands and keys of all nodes and routers.
 
 import { confirmAction, notify } from './dialog.js';
-import { h, patchChildren, setChildren, table } from './dom.js';
+import { h, needsPermission, patchChildren, setChildren, table } from './dom.js';
 import { findingItems } from './findings.js';
 import { bytes, count, pluralize, rate, seconds } from './format.js';
-import { get, poll, post } from './server.js';
+import { get, poll, postChange } from './server.js';
 import { health, state } from './state.js';
 
 // A backlog of this many bytes is highlighted. It equals wire.LargeBacklog.
@@ -39,6 +39,7 @@ export function open(page) {
 }
 
 async function refresh() {
+  if (!state.live.rights.clients) return;
   try {
     top = await get('/console/clients');
     failure = undefined;
@@ -78,6 +79,11 @@ const card = (name, title, explanation, ...children) =>
   h('section', { class: `card ${name}` }, h('h2', { title: explanation }, title), children);
 
 export function show() {
+  order.hidden = !state.live.rights.clients;
+  if (order.hidden) {
+    patchChildren(content, needsPermission('clients and their load', 'INFO or CLIENT LIST'));
+    return;
+  }
   const { tone, reasons } = health();
   const unknown = (top?.servers ?? []).filter((server) => server.unknown);
   const warnings = [
@@ -102,6 +108,7 @@ export function show() {
 function clientsCard() {
   const { rights, advice } = state.live;
   const value = orders[order.value];
+  const clients = top.clients.toSorted((a, b) => value(b) - value(a));
   const row = (c) => [
     c.name ? named(c.name) : h('i', {}, 'unnamed'),
     named(c.user || '–'),
@@ -118,9 +125,10 @@ function clientsCard() {
     'Connections with the same name, user and host count as one client',
     table(
       ['name', 'user', 'host', ...usageColumns, 'servers', ...(rights.disconnect ? [''] : [])],
-      top.clients.toSorted((a, b) => value(b) - value(a)).map(row),
+      clients.map(row),
       {
         cards: true,
+        keys: clients.map((c) => JSON.stringify([c.name, c.user, c.host])),
         widths: [15, 8, 11, 6, 7, 7, 7, 7, 7, 7, 10, 8],
         empty: top.clients_hidden ? `Hidden: ${top.clients_hidden}.` : 'No clients are connected.',
       },
@@ -189,7 +197,7 @@ function disconnect({ name, user, host }) {
     danger: true,
   };
   confirmAction(question, async () => {
-    const { closed, missed } = await post('/console/disconnect', { name, user, host });
+    const { closed, missed } = await postChange('/console/disconnect', { name, user, host });
     const unconfirmed = (missed ?? []).map(
       (s) => ` It may still be connected to ${serverName(s)}: ${s.unknown}.`,
     );

@@ -1,25 +1,24 @@
 // The Cluster page. It shows the nodes, replica placement and replica moves in progress, and offers
 // administrators the actions that change them.
 
-import { h, setChildren, patchChildren, table } from './dom.js';
+import { backupButton, backupStatus } from './backup.js';
+import { h, needsPermission, setChildren, patchChildren, table } from './dom.js';
 import { findingItems } from './findings.js';
-import { confirmAction, confirmChange, notify } from './dialog.js';
+import { confirmChange } from './dialog.js';
 import { bytes, count, pluralize, percent, seconds, duration } from './format.js';
 import { ReplicaMap } from './map.js';
-import { post } from './server.js';
+import { settingsSection, showSettings } from './settings.js';
 import { fetchCluster, latestSample, state as known } from './state.js';
 
 let cluster;
 let rights = {};
-let body;
 const map = new ReplicaMap(() => drawSelection());
 const head = h('div', { class: 'bar' });
-const reasons = h('ul', { class: 'reasons' });
+const messages = h('div');
 const nodes = h('section', { class: 'card' });
 const selection = h('p', { class: 'picked' });
 const moves = h('section', { class: 'card moves' });
 const differences = h('section', { class: 'card' });
-const adminSection = h('section', { class: 'card' });
 const transactions = h('section', { class: 'card' });
 const placement = h(
   'section',
@@ -47,84 +46,71 @@ const placement = h(
 const button = (text, request, disabled) =>
   h('button', { disabled, onclick: () => confirmChange(request, refresh) }, text);
 
+const members = h(
+  'div',
+  {},
+  nodes,
+  placement,
+  transactions,
+  h('div', { class: 'two' }, moves, differences),
+);
+
 export function open(page) {
-  body = page;
+  if (!page.firstChild) setChildren(page, head, messages, members, settingsSection);
 }
 
 export function show() {
-  if (JSON.stringify(rights) !== JSON.stringify(known.live.rights)) setChildren(adminSection);
   rights = known.live.rights;
-  cluster = known.cluster;
-  if (known.unknown) {
-    setChildren(body, h('p', { class: 'bad' }, `The cluster state is unknown: ${known.unknown}`));
-  } else if (cluster) {
-    draw();
-  }
-}
-
-const refresh = () => fetchCluster().then(show);
-
-function draw() {
-  if (cluster.alone) {
-    patchChildren(
-      body,
-      h('div', { class: 'bar' }, h('h1', {}, 'This is a standalone node'), backupButton()),
-      h(
-        'div',
-        { class: 'card' },
-        h(
-          'p',
-          {},
-          'This node is not part of a cluster because it has no peer address. ' +
-            'To add nodes, restart it with ',
-          h('code', {}, '--peer-addr'),
-          ' and start the new nodes with ',
-          h('code', {}, '--join'),
-          '.',
-        ),
-      ),
-    );
-    return;
-  }
-  if (!body.contains(nodes)) {
-    setChildren(
-      body,
-      head,
-      reasons,
-      nodes,
-      placement,
-      transactions,
-      h('div', { class: 'two' }, moves, differences),
-      adminSection,
-    );
-  }
+  cluster = known.unknown ? null : known.cluster;
+  const hasMembers = Boolean(cluster && !cluster.alone);
   patchChildren(
     head,
-    h(
-      'h1',
-      {},
-      'The cluster is ',
-      h(
-        'span',
-        { class: { healthy: 'good', degraded: 'odd', unavailable: 'bad' }[cluster.verdict] },
-        cluster.verdict,
-      ),
-      cluster.caveat ?? '',
-    ),
+    h('h1', {}, headline()),
     h(
       'div',
       { class: 'buttons' },
-      rights.admin && [
-        button('Rebalance', { op: 'rebalance' }),
-        cluster.paused
-          ? button('Resume moves', { op: 'resume' })
-          : button('Pause moves', { op: 'pause' }),
-      ],
+      rights.admin &&
+        hasMembers && [
+          button('Rebalance', { op: 'rebalance' }),
+          cluster.paused
+            ? button('Resume moves', { op: 'resume' })
+            : button('Pause moves', { op: 'pause' }),
+        ],
       backupButton(),
     ),
   );
   patchChildren(
-    reasons,
+    messages,
+    !rights.statistics && needsPermission('the state of the cluster', 'INFO'),
+    known.unknown && h('p', { class: 'bad' }, `The cluster state is unknown: ${known.unknown}.`),
+    hasMembers && reasons(),
+    backupStatus(),
+    cluster?.alone && standaloneCard(),
+  );
+  showSettings(known.cluster ? !known.cluster.alone : !rights.statistics);
+  members.hidden = !hasMembers;
+  if (!hasMembers) return;
+  drawNodes();
+  map.show(cluster);
+  drawSelection();
+  drawTransactions();
+  drawMoves();
+  drawDifferences();
+}
+
+const refresh = () => fetchCluster().then(show);
+
+function headline() {
+  if (!cluster) return 'Cluster';
+  if (cluster.alone) return 'This is a standalone node';
+  const tone = { healthy: 'good', degraded: 'odd', unavailable: 'bad' }[cluster.verdict];
+  return ['The cluster is ', h('span', { class: tone }, cluster.verdict), cluster.caveat];
+}
+
+const reasons = () =>
+  h(
+    'ul',
+    { class: 'reasons' },
     findingItems(cluster),
     (cluster.notes ?? []).map((note) => h('li', {}, note)),
     rights.administrator && !rights.admin && h('li', {}, known.live.advice),
@@ -133,39 +119,18 @@ function draw() {
       cluster.nodes.length > 1 &&
       h('li', {}, `every partition is available and has ${pluralize(cluster.replicas, 'replica')}`),
   );
-  drawNodes();
-  map.show(cluster);
-  drawSelection();
-  drawTransactions();
-  drawMoves();
-  drawDifferences();
-  if (!adminSection.firstChild) drawAdminSection();
-}
 
-function backupButton() {
-  if (!rights.backup) return null;
-  const form = h('form', { method: 'post', action: '/console/backup', hidden: true });
-  return [
-    form,
-    h(
-      'button',
-      {
-        onclick: () =>
-          confirmAction(
-            {
-              question: 'Back up all partitions?',
-              button: 'Download',
-              text:
-                'Your browser will download a tar archive of all partitions while the cluster keeps ' +
-                'serving clients. To restore it, extract the archive and run vega-client restore DIR.',
-            },
-            () => form.submit(),
-          ),
-      },
-      'Back up',
-    ),
-  ];
-}
+const standaloneCard = () =>
+  h(
+    'p',
+    { class: 'card' },
+    'This node is not part of a cluster because it has no peer address. ' +
+      'To add nodes, restart it with ',
+    h('code', {}, '--peer-addr'),
+    ' and start the new nodes with ',
+    h('code', {}, '--join'),
+    '.',
+  );
 
 function drawNodes() {
   const isSingleNode = cluster.nodes.length < 2;
@@ -243,6 +208,7 @@ function drawNodes() {
       ]),
       {
         cards: true,
+        keys: cluster.nodes.map((node) => node.id),
         widths: rights.admin ? [17, 13, 9, 5, 7, 8, 8, 5, 16, 12] : [19, 16, 11, 6, 8, 9, 9, 6, 16],
       },
     ),
@@ -378,93 +344,6 @@ function drawDifferences() {
         ...cluster.nodes.map((node) => difference.values[node.id] ?? '–'),
       ]),
       { empty: 'All reachable nodes have the same version and settings, and no clock has jumped.' },
-    ),
-  );
-}
-
-// Renders the cluster-wide settings and users, which only administrators are allowed to see.
-function drawAdminSection() {
-  adminSection.hidden = !rights.administrator || !rights.read;
-  if (adminSection.hidden) return;
-  const settings = h('div');
-  const users = h('div');
-  const load = async () => {
-    try {
-      const [settingsReply, userReply] = await Promise.all([
-        post('/console/admin', { op: 'settings' }),
-        post('/console/admin', { op: 'users' }),
-      ]);
-      setChildren(
-        settings,
-        table(
-          ['setting', 'value', 'default', ''],
-          settingsReply.settings.map((item) => {
-            const input = h('input', {
-              value: item.value,
-              'aria-label': item.key,
-              readonly: !rights.admin,
-            });
-            const set = (e) => {
-              e.preventDefault();
-              if (input.value !== item.value) {
-                confirmChange({ op: 'settings', key: item.key, value: input.value }, load);
-              }
-            };
-            return [
-              item.key,
-              h(
-                'form',
-                { class: 'inline', onsubmit: set },
-                input,
-                rights.admin && h('button', {}, 'Set'),
-              ),
-              item.default,
-              item.describe,
-            ];
-          }),
-        ),
-      );
-      setChildren(
-        users,
-        table(
-          ['user', 'login', 'rules'],
-          userReply.users.map((item) => [item.name, item.login, item.rules]),
-        ),
-      );
-    } catch (error) {
-      notify(error.message, true);
-    }
-  };
-  const file = h('input', {
-    type: 'file',
-    accept: '.acl',
-    hidden: true,
-    'aria-label': 'Users file',
-  });
-  file.onchange = async () => {
-    if (file.files[0]) confirmChange({ op: 'users', document: await file.files[0].text() }, load);
-    file.value = '';
-  };
-  setChildren(
-    adminSection,
-    h(
-      'details',
-      {
-        ontoggle: (e) => {
-          if (e.target.open) load();
-        },
-      },
-      h('summary', {}, h('h2', {}, 'Cluster settings and users')),
-      settings,
-      users,
-      rights.admin &&
-        h(
-          'p',
-          { class: 'buttons' },
-          h('button', { onclick: () => file.click() }, 'Replace users…'),
-          file,
-          button('Show the cluster secret', { op: 'token' }),
-        ),
     ),
   );
 }

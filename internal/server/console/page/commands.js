@@ -4,11 +4,13 @@
 import { confirmAction } from './dialog.js';
 import { h, setChildren } from './dom.js';
 import { call, record } from './redis.js';
-import { post } from './server.js';
+import { post, postChange } from './server.js';
 import { state } from './state.js';
 
 const output = h('ol', { class: 'output', 'aria-live': 'polite' });
-const input = h('input', {
+// A text area keeps the line breaks of pasted text, which an input element would remove.
+const input = h('textarea', {
+  rows: 1,
   'aria-label': 'Command',
   placeholder: 'GET key',
   autocomplete: 'off',
@@ -16,14 +18,21 @@ const input = h('input', {
   spellcheck: 'false',
 });
 
-const commandHistory = JSON.parse(sessionStorage.getItem('commands') ?? '[]');
+const maxLines = 100;
+const maxHistory = 100;
+let commandHistory;
 const hint = h('p', { class: 'hint none' });
 const docs = new Map();
-let historyIndex = commandHistory.length;
+let historyIndex;
+// Resolves once everything that the user has entered so far has been executed.
+let queue = Promise.resolve();
 let names = [];
 
 export function open(page) {
   if (!page.firstChild) {
+    // session.js clears this storage when the user changes.
+    commandHistory = JSON.parse(sessionStorage.getItem('commands') ?? '[]');
+    historyIndex = commandHistory.length;
     setChildren(
       page,
       h(
@@ -41,17 +50,7 @@ export function open(page) {
         { class: 'card terminal' },
         output,
         hint,
-        h(
-          'form',
-          {
-            onsubmit: (e) => {
-              e.preventDefault();
-              submit();
-            },
-          },
-          h('span', { 'aria-hidden': 'true' }, '›'),
-          input,
-        ),
+        h('div', { class: 'prompt' }, h('span', { 'aria-hidden': 'true' }, '›'), input),
       ),
     );
     if (state.live.rights.read) {
@@ -62,17 +61,34 @@ export function open(page) {
         () => {},
       );
     }
-    input.addEventListener('input', updateHint);
-    input.addEventListener('keydown', (e) => {
-      if (e.key === 'Tab' && !e.shiftKey && complete()) e.preventDefault();
-      const step = { ArrowUp: -1, ArrowDown: 1 }[e.key];
-      if (!step) return;
-      e.preventDefault();
-      historyIndex = Math.min(Math.max(historyIndex + step, 0), commandHistory.length);
-      input.value = commandHistory[historyIndex] ?? '';
-    });
+    input.addEventListener('input', inputChanged);
+    input.addEventListener('keydown', onKey);
   }
   input.focus();
+}
+
+function setInput(text) {
+  input.value = text;
+  inputChanged();
+}
+
+function inputChanged() {
+  input.rows = Math.min(input.value.split('\n').length, 8);
+  updateHint();
+}
+
+function onKey(e) {
+  if (e.isComposing) return;
+  if (e.key === 'Tab' && !e.shiftKey && complete()) e.preventDefault();
+  if (e.key === 'Enter' && !e.shiftKey) {
+    e.preventDefault();
+    submit();
+  }
+  const step = { ArrowUp: -1, ArrowDown: 1 }[e.key];
+  if (!step || input.rows > 1) return;
+  e.preventDefault();
+  historyIndex = Math.min(Math.max(historyIndex + step, 0), commandHistory.length);
+  setInput(commandHistory[historyIndex] ?? '');
 }
 
 const matches = () =>
@@ -85,8 +101,7 @@ function complete() {
   let common = found[0] ?? '';
   while (!found.every((name) => name.startsWith(common))) common = common.slice(0, -1);
   if (common.length <= input.value.length) return false;
-  input.value = common.toUpperCase() + (found.length === 1 ? ' ' : '');
-  updateHint();
+  setInput(common.toUpperCase() + (found.length === 1 ? ' ' : ''));
   return true;
 }
 
@@ -132,6 +147,7 @@ async function updateHint() {
 // Handles input such as "help hset" in the same way as the command-line shell. If the topic is not
 // a known command, it lists all commands.
 async function help(topic) {
+  if (!names.length) throw new Error('the list of commands is not available to you');
   const name = commandNameIn(topic);
   if (!name) {
     return {
@@ -146,44 +162,91 @@ async function help(topic) {
 }
 
 function submit() {
-  const text = input.value.trim();
-  if (!text) return;
-  input.value = '';
-  hint.textContent = '';
-  if (commandHistory.at(-1) !== text) commandHistory.push(text);
-  commandHistory.splice(0, commandHistory.length - 100);
-  historyIndex = commandHistory.length;
-  sessionStorage.setItem('commands', JSON.stringify(commandHistory));
-  const warning = {
-    flushall: 'This deletes every key in the cluster.',
-    flushdb: 'This deletes every key in database 0 on all nodes.',
-    shutdown: 'This shuts down the node, which also disconnects this console.',
-  }[text.split(/\s/)[0].toLowerCase()];
-  if (warning) {
-    confirmAction(
-      { question: `Execute ${text}?`, text: warning, button: 'Execute', danger: true },
-      () => run(text),
-    );
-  } else {
-    run(text);
+  const text = input.value;
+  const lines = text
+    .split('\n')
+    .map((line) => line.trim())
+    .filter(Boolean);
+  if (!lines.length) return;
+  setInput('');
+  queue = queue
+    .then(() => execute(lines))
+    .catch((error) => {
+      print(`Nothing was executed: ${error.message}`);
+      if (!input.value) setInput(text);
+    });
+}
+
+// Executes the lines in order, until one fails. If a line is known to be invalid, it throws an error
+// before it executes any of them, because the others may depend on it, as they do on MULTI.
+async function execute(lines) {
+  const [word, ...topic] = lines[0].split(/\s+/);
+  if (lines.length === 1 && word.toLowerCase() === 'help') {
+    await run(lines[0], () => help(topic.join(' ')));
+    return;
+  }
+  if (lines.length > maxLines) throw new Error(`enter at most ${maxLines} commands at a time`);
+  const reviews = await post('/console/review', { lines });
+  remember(lines.filter((_, i) => reviews[i].remember));
+  const invalid = reviews.findIndex((review) => review.error);
+  if (invalid >= 0) {
+    const { shown, error } = reviews[invalid];
+    if (lines.length > 1) throw new Error(`line ${invalid + 1}: ${error}`);
+    print(`(error) ${error}`, shown);
+    return;
+  }
+  if (!(await confirm(reviews))) {
+    print('Canceled. Nothing was executed.');
+    return;
+  }
+  for (const [i, line] of lines.entries()) {
+    if (await run(reviews[i].shown, () => postChange('/console/command', { line }))) continue;
+    if (i + 1 < lines.length) print(`The lines after line ${i + 1} were not executed.`);
+    return;
   }
 }
 
-async function run(text) {
-  const replyElement = h('pre', {}, '…');
-  output.append(h('li', {}, h('code', {}, text), replyElement));
-  while (output.children.length > 100) output.firstChild.remove();
-  output.scrollTop = output.scrollHeight;
-  try {
-    const [first, ...rest] = text.split(/\s+/);
-    const reply = await (first.toLowerCase() === 'help'
-      ? help(rest.join(' '))
-      : post('/console/command', { line: text }));
-    replyElement.textContent = reply.text;
-    replyElement.classList.toggle('bad', !!reply.failed);
-  } catch (error) {
-    replyElement.textContent = error.message;
-    replyElement.className = 'bad';
+function remember(lines) {
+  for (const line of lines) {
+    if (commandHistory.at(-1) !== line) commandHistory.push(line);
   }
+  commandHistory = commandHistory.slice(-maxHistory);
+  historyIndex = commandHistory.length;
+  sessionStorage.setItem('commands', JSON.stringify(commandHistory));
+}
+
+// Asks for confirmation if any of the commands requires it, and returns whether to go ahead.
+async function confirm(reviews) {
+  const warnings = new Set(reviews.map((review) => review.warning).filter(Boolean));
+  if (!warnings.size) return true;
+  const subject = reviews.length === 1 ? reviews[0].shown : `${reviews.length} commands`;
+  const text = [...warnings].join(' ');
+  let confirmed = false;
+  await confirmAction(
+    { question: `Execute ${subject}?`, text, button: 'Execute', danger: true },
+    () => {
+      confirmed = true;
+    },
+  );
+  return confirmed;
+}
+
+// Adds an error or a pending reply to the output, below its command if it has one. Returns the
+// element that holds the text.
+function print(text, command, isError = true) {
+  const element = h('pre', { class: isError && 'bad' }, text);
+  output.append(h('li', {}, command && h('code', {}, command), element));
+  while (output.children.length > 2 * maxLines) output.firstChild.remove();
   output.scrollTop = output.scrollHeight;
+  return element;
+}
+
+// Shows a command and the reply that fetchReply returns. Returns whether the command succeeded.
+async function run(command, fetchReply) {
+  const element = print('…', command, false);
+  const reply = await fetchReply().catch((error) => ({ text: error.message, failed: true }));
+  element.textContent = reply.text;
+  element.classList.toggle('bad', Boolean(reply.failed));
+  output.scrollTop = output.scrollHeight;
+  return !reply.failed;
 }

@@ -1,7 +1,7 @@
 // Confirmation dialogs, and the notifications that report the result of an action.
 
 import { $, h, setChildren } from './dom.js';
-import { post } from './server.js';
+import { post, postChange } from './server.js';
 
 let hideTimer;
 
@@ -18,7 +18,8 @@ export function notify(text, isError) {
 }
 
 // Opens a dialog that describes an action, and calls action if the user confirms. If the action
-// fails, the dialog stays open and displays the error.
+// fails, the dialog stays open and displays the error. The result is a promise that resolves when
+// the dialog has closed.
 export function confirmAction({ question, text, warnings, button, danger }, action) {
   const dialog = $('dialog');
   const problem = h('p', { class: 'bad', role: 'alert' });
@@ -31,7 +32,7 @@ export function confirmAction({ question, text, warnings, button, danger }, acti
     'form',
     { method: 'dialog' },
     h('h2', {}, question),
-    h('p', {}, text),
+    h('div', { class: 'text' }, text),
     warnings?.map((w) => h('p', { class: 'warning' }, w)),
     problem,
     h(
@@ -41,31 +42,42 @@ export function confirmAction({ question, text, warnings, button, danger }, acti
       confirmButton,
     ),
   );
+  // The user may close the dialog, and even open another one, while the action is running.
+  const isShown = () => dialog.open && form.isConnected;
   form.addEventListener('submit', async (e) => {
     e.preventDefault();
+    if (confirmButton.disabled) return;
     confirmButton.disabled = true;
+    problem.textContent = '';
     try {
       await action();
-      dialog.close();
+      if (isShown()) dialog.close();
     } catch (error) {
-      problem.textContent = error.message;
+      if (isShown()) problem.textContent = error.message;
+      else notify(error.message, true);
       confirmButton.disabled = false;
     }
   });
   setChildren(dialog, form);
   dialog.showModal();
   (danger ? form.querySelector('button') : confirmButton).focus();
+  return new Promise((resolve) => dialog.addEventListener('close', resolve, { once: true }));
 }
+
+let isPreparingChange = false;
 
 // Requests a preview of a cluster change from the node, shows it in a dialog, and applies the
 // change if the user confirms.
 export async function confirmChange(request, onSuccess) {
+  // A second dialog would replace the first one while the user is reading it.
+  if (isPreparingChange) return;
+  isPreparingChange = true;
   try {
     const consequences = await post('/console/consequences', request);
     confirmAction(
       { ...consequences, danger: ['remove', 'token', 'users'].includes(request.op) },
       async () => {
-        const reply = await post('/console/admin', request);
+        const reply = await postChange('/console/admin', request);
         notify(
           reply.token
             ? `Cluster secret: ${reply.token}`
@@ -78,5 +90,7 @@ export async function confirmChange(request, onSuccess) {
     );
   } catch (error) {
     notify(error.message, true);
+  } finally {
+    isPreparingChange = false;
   }
 }

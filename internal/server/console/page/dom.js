@@ -159,6 +159,10 @@ export function table(columns, rows, { widths, cards, keys, empty = 'No entries.
   );
 }
 
+// Creates a note that takes the place of a part that the user does not have permission to see.
+export const needsPermission = (part, command) =>
+  h('p', { class: 'none denied' }, `To see ${part}, you need permission to run ${command}.`);
+
 // Creates a field for a database number. A server can have too many databases for a drop-down list.
 export const databaseField = (onchange) =>
   h('input', {

@@ -2,9 +2,11 @@
 // that the header and the metric samples stay current on every page.
 
 import * as activity from './activity.js';
+import { resumeBackup } from './backup.js';
 import * as clients from './clients.js';
 import * as cluster from './cluster.js';
 import * as commands from './commands.js';
+import { notify } from './dialog.js';
 import { $, h, patchChildren } from './dom.js';
 import { pluralize } from './format.js';
 import * as keys from './keys.js';
@@ -12,6 +14,7 @@ import * as memory from './memory.js';
 import * as overview from './overview.js';
 import * as search from './search.js';
 import { poll } from './server.js';
+import { authenticate, restart } from './session.js';
 import { errorCount, fetchCluster, fetchLive, health, nameOf, state } from './state.js';
 
 const pages = { overview, cluster, keys, memory, activity, clients, commands, search };
@@ -19,11 +22,22 @@ const names = Object.keys(pages);
 let currentPage;
 let closePage;
 
+// Decodes one part of an address. A part that was typed without encoding, such as "100%", stands for
+// itself.
+function decodePart(part) {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    return part;
+  }
+}
+
 function route() {
   // Wait for the first reply, because the pages depend on the user's permissions.
   if (!state.live) return;
   const [, name, ...rest] = location.hash.split('/');
-  const next = names.includes(name) ? name : 'overview';
+  const home = state.live.rights.statistics ? 'overview' : 'keys';
+  const next = names.find((n) => n === name?.split('?')[0]) ?? home;
   if (next !== currentPage) scrollTo(0, 0);
   currentPage = next;
   closePage?.();
@@ -35,7 +49,7 @@ function route() {
         ? a.setAttribute('aria-current', 'page')
         : a.removeAttribute('aria-current'),
     );
-  closePage = pages[currentPage].open($(currentPage), rest.map(decodeURIComponent));
+  closePage = pages[currentPage].open($(currentPage), rest.map(decodePart));
   pages[currentPage].show?.();
 }
 
@@ -45,14 +59,14 @@ function draw() {
   if (!state.live) return;
   const { facts, rights } = state.live;
   const { text, nodes, tone, reasons } = health();
-  const failed = errorCount(5);
+  const failed = rights.statistics ? errorCount(5) : 0;
   patchChildren($('state'), text, nodes && h('span', {}, ` · ${nodes}`));
   $('state').className = tone;
   const summaries = (state.cluster?.findings ?? []).map((f) => f.summary);
   $('state').title = [
     ...reasons,
     ...summaries,
-    `${facts.node.addr}, logged in as ${rights.user}`,
+    `${facts.node.addr}, signed in as ${rights.user}`,
   ].join('\n');
   patchChildren(
     $('errors'),
@@ -63,6 +77,28 @@ function draw() {
   if (currentPage) pages[currentPage].show?.();
   else route();
 }
+
+// Reports whether the page may hold data that it could no longer obtain, or was built without parts
+// that it may now show.
+function hasOtherAccess(before, { rights, access_since: since }) {
+  const lost = Object.keys(rights).some((name) => before.rights[name] && !rights[name]);
+  const gained = (name) => rights[name] && !before.rights[name];
+  return lost || gained('read') || gained('statistics') || since !== before.access_since;
+}
+
+async function refreshLive(user) {
+  const before = state.live;
+  await fetchLive();
+  const otherUser = state.live && state.live.rights.user !== user;
+  if (otherUser || (before && hasOtherAccess(before, state.live))) {
+    restart();
+    return;
+  }
+  if (!before) refreshCluster();
+  draw();
+}
+
+const refreshCluster = () => fetchCluster().then(draw);
 
 // The selected color scheme is saved in localStorage. The default is the system preference.
 const applyScheme = (value) => {
@@ -79,12 +115,12 @@ $('theme').onclick = () => {
 };
 
 addEventListener('keydown', (e) => {
-  if (e.target.closest('input, textarea, select, dialog') || e.ctrlKey || e.metaKey || e.altKey) {
-    return;
-  }
+  const isTyping = e.target.closest('input, textarea, select, dialog');
+  if (!currentPage || isTyping || e.ctrlKey || e.metaKey || e.altKey) return;
   if (e.key === '/') {
     e.preventDefault();
-    location.hash = '#/keys';
+    if (currentPage === 'keys') $('keys').querySelector('input[type=search]')?.focus();
+    else location.hash = '#/keys';
   }
   if (e.key >= '1' && e.key <= '8') document.querySelectorAll('#nav a')[e.key - 1].click();
 });
@@ -101,8 +137,14 @@ addEventListener(
   { capture: true },
 );
 
+// An action must not fail silently, even if its code does not expect the error.
+addEventListener('unhandledrejection', (e) => notify(e.reason?.message ?? e.reason, true));
+
 addEventListener('hashchange', route);
+
+const user = await authenticate();
+resumeBackup();
 // Poll in two independent loops, so that an unresponsive node delays each update by only one
 // timeout.
-poll(1000, () => fetchLive().then(draw));
-poll(1000, () => fetchCluster().then(draw));
+poll(1000, () => refreshLive(user));
+poll(1000, refreshCluster);

@@ -74,7 +74,7 @@ export class ReplicaMap {
       };
       return h(
         'div',
-        { class: 'lane' },
+        { class: 'lane', key: node.id },
         h(
           'span',
           { title: `${node.name} at ${node.addr}`, class: node.state === 'down' && 'bad' },

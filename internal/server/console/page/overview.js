@@ -2,7 +2,7 @@
 // for the whole cluster or a single node.
 
 import { Chart } from './chart.js';
-import { $, h, setChildren, patchChildren, table } from './dom.js';
+import { $, h, needsPermission, setChildren, patchChildren, table } from './dom.js';
 import { findingItems } from './findings.js';
 import { bytes, count, timestamp, percent, rate, seconds } from './format.js';
 import {
@@ -214,6 +214,14 @@ const latestFailure = h('button', {
 
 export function open(page) {
   if (page.firstChild) return;
+  if (!state.live.rights.statistics) {
+    setChildren(
+      page,
+      h('div', { class: 'bar' }, h('h1', {}, 'Overview')),
+      needsPermission('charts and events', 'INFO'),
+    );
+    return;
+  }
   setChildren(
     page,
     h('div', { class: 'two top' }, summary, events),
@@ -240,14 +248,16 @@ export function open(page) {
 }
 
 export function show() {
-  if ($('overview').hidden) return;
+  if ($('overview').hidden || !state.live.rights.statistics) return;
   const nodes = members();
   const unreachable = nodes.filter((node) => !state.nodes.get(node.id)?.reports);
   rangeButtons.forEach((b, i) => b.setAttribute('aria-pressed', rangeMinutes[i] === minutes));
   patchChildren(
     nodeSelect,
     h('option', { value: '' }, 'All nodes'),
-    nodes.map((node) => h('option', { value: node.id }, `${node.name} · ${node.addr}`)),
+    nodes.map((node) =>
+      h('option', { key: node.id, value: node.id }, `${node.name} · ${node.addr}`),
+    ),
   );
   nodeSelect.hidden = nodes.length < 2;
   missing.textContent = unreachable.length
@@ -426,7 +436,7 @@ function drawEvents() {
       state.events.map((event) =>
         h(
           'li',
-          { class: event.kind === 'down' && 'bad' },
+          { key: event.name, class: event.kind === 'down' && 'bad' },
           h('time', {}, timestamp(event.t)),
           h('span', {}, text(event)),
         ),

@@ -36,10 +36,11 @@ export async function fetchLive() {
     return;
   }
   for (const node of state.nodes.values()) node.reports = false;
-  for (const [id, report] of Object.entries(state.live.reports)) mergeReport(id, report);
+  for (const [id, report] of Object.entries(state.live.reports ?? {})) mergeReport(id, report);
 }
 
 export async function fetchCluster() {
+  if (!state.live?.rights.statistics) return;
   try {
     state.cluster = await get('/console/cluster');
     for (const n of state.cluster.nodes ?? []) names.set(n.id, n.name);
@@ -228,6 +229,7 @@ export function health() {
     };
   }
   const localReasons = live.state === 'ready' ? [] : [`this node is ${live.state}`];
+  if (!live.rights.statistics) return { text: live.state, tone: 'none', reasons: localReasons };
   if (unknown) return { text: 'state unknown', tone: 'bad', reasons: [...localReasons, unknown] };
   if (!cluster) return { text: 'contacting nodes…', tone: 'none', reasons: localReasons };
   const describe = (text) =>
