@@ -301,10 +301,12 @@ record-formats: ## Record the files in test/formats with the binaries of commit 
 	build release $(RELEASE) && build previous $(FROM) && \
 	$(TEST) -tags integration,record -count=1 -v ./test/formats -run '^TestRecord_$(RUN)' -binaries "$$dir/release" -previous "$$dir/previous"
 
+.PHONY: chromium
+chromium: ## Install Chromium if no browser is installed. Requires Debian and root.
+	@command -v chromium >/dev/null || command -v google-chrome >/dev/null || { apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends chromium; }
+
 .PHONY: test-browser
-test-browser: ## Test the console and every laboratory experiment in Chromium.
-## Installs Chromium if it is missing, which requires Debian and root.
-	@command -v chromium >/dev/null || command -v google-chrome >/dev/null || { apt-get update -q && apt-get install -q -y --no-install-recommends chromium; }
+test-browser: chromium ## Test the console and every laboratory experiment in Chromium.
 	$(GO) -C test/browser test -count=1 -timeout 30m ./...
 
 .PHONY: test-packaging

@@ -28,7 +28,7 @@ func withUsers(t *testing.T) func(*vegadb.Config) {
 	}
 }
 
-func dialAsAnn(t *testing.T, n *vegadb.Node) *resptest.Conn {
+func dialAsAnn(t *testing.T, n *vegadb.Node) *resptest.Client {
 	c := resptest.Dial(t, n.Addr())
 	c.Words("AUTH ann " + password)
 	return c

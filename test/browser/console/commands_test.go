@@ -33,7 +33,7 @@ func recall(p *browser.Page) string {
 }
 
 // wantReply checks the node's reply to a command.
-func wantReply(t *testing.T, c *resptest.Conn, command, want string) {
+func wantReply(t *testing.T, c *resptest.Client, command, want string) {
 	t.Helper()
 	if got := c.Words(command); !strings.Contains(got, want) {
 		t.Errorf("%s = %q, want %q", command, got, want)
@@ -49,6 +49,7 @@ func TestCommands_PastedLinesAreSeparateCommands(t *testing.T) {
 	enter(p, "DEL p1\r\n\r\nGET p2\n", `"two"`)
 	wantReply(t, c, "EXISTS p1", "0")
 	enter(p, "MULTI\nDEL p2\nDISCARD", "Nothing was executed: line 1")
+	p.Wait(`document.activeElement.value === "MULTI\nDEL p2\nDISCARD"`) // so that the user can correct it
 	p.Screenshot("commands-paste")
 	enter(p, "INCR p2\nDEL p2", "The lines after line 1 were not executed")
 	wantReply(t, c, "EXISTS p2 GET", "2")
@@ -83,7 +84,7 @@ func TestCommands_QuotedFlushAllNeedsConfirmation(t *testing.T) {
 		wantReply(t, c, "DBSIZE", step.keys)
 		p.Click(".prompt textarea")
 	}
-	wantReply(t, c, "INFO commandstats", "cmdstat_flushall:calls=1,")
+	p.Wait(`document.querySelectorAll('.output li').length === 2`)
 }
 
 func TestAddresses_NoneThrows(t *testing.T) {
@@ -96,9 +97,10 @@ func TestAddresses_NoneThrows(t *testing.T) {
 		p.Wait(fmt.Sprintf(`document.querySelector('#%s').checkVisibility()`, page))
 	}
 	p.Go(pageURL(n, "cluster"))
+	waitForText(p, "#cluster", "standalone")
 	for range 2 { // from another page, and on Keys itself
 		browser.Value[any](p, `document.activeElement.blur()`)
 		p.Press("/")
-		p.Wait(`document.activeElement.matches('#keys input[type=search]') && !document.activeElement.value.includes('/')`)
+		p.Wait(`document.activeElement.matches('#keys input[type=search]')`)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// .ci/run runs the tests in this file, so they must be quick. By default, the console is read-only and
-// its visitor is an administrator.
+// .ci/run runs the tests in this file, so they must be quick. By default, the console is read-only
+// and its visitor is an administrator.
 
 // content maps each page's name to texts that the page must show.
 type content map[string][]string
@@ -25,11 +25,11 @@ func (c content) with(other content) content {
 	return all
 }
 
-// emptyNode is the content of a standalone node that has no data.
+// emptyNode is the content of a node that has no data and no peer address.
 var emptyNode = content{
 	"overview": {"Node: ready", "operations/s", "About this node"},
 	"cluster":  {"This is a standalone node", "Back up"},
-	"keys":     {"has no keys"},
+	"keys":     {"No keys"},
 	"memory":   {" uses ", "Scan"},
 	"activity": {"Slow requests", "duration", "Hot keys", "reads/s"},
 	"clients":  {"Busiest clients", "Servers"},
@@ -40,7 +40,7 @@ var emptyNode = content{
 // sampleData is what the pages show once addSampleData has run.
 var sampleData = content{"keys": {"shop:cart", "shop:name", "shop:queue"}, "search": {"carts", "item"}}
 
-func addSampleData(c *resptest.Conn) {
+func addSampleData(c *resptest.Client) {
 	c.DoAll("FT.CREATE carts PREFIX 1 shop: SCHEMA item TEXT", "HSET shop:cart item apple",
 		"SET shop:name corner", "RPUSH shop:queue a b")
 }
@@ -78,7 +78,7 @@ func TestDefaults_EveryPageWorksOnAStandaloneNode(t *testing.T) {
 		c.AdminAddr = "127.0.0.1:0"
 		c.DataDir = t.TempDir()
 	})
-	testDefaults(t, n, "node", emptyNode)
+	testDefaults(t, n, "node", emptyNode.with(content{"cluster": {"The cluster is healthy", n.Addr()}}))
 }
 
 func TestDefaults_EveryPageWorksOnACluster(t *testing.T) {

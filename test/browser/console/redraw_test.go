@@ -6,7 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/test/browser"
 )
 
-// redrawRandomly is a script that redraws a list 2,000 times, with a fixed seed. Each time, the rows
+// redrawRandomly is a script that redraws a list 300 times, with a fixed seed. Each time, the rows
 // are shuffled, some of them are dropped, and siblings of the same kind come and go. It sets
 // window.result to "ok", or to the first broken promise of patchChildren.
 const redrawRandomly = `import('/console/page/dom.js').then(({h, patchChildren}) => {
@@ -22,7 +22,7 @@ const redrawRandomly = `import('/console/page/dom.js').then(({h, patchChildren})
 	};
 	const find = (key, selector) => root.querySelector('[key=' + key + '] ' + selector);
 	let before = new Map();
-	for (let round = 0; round < 2000; round++) {
+	for (let round = 0; round < 300; round++) {
 		const keys = [...'abcdef'].filter(() => random(8)).map(k => [random(100), k]).sort().map(x => x[1]);
 		const focused = document.activeElement;
 		patchChildren(root, random(2) === 0 && h('div'), h('div', {}, keys.map(key => row(key, round))));

@@ -11,6 +11,7 @@ const output = h('ol', { class: 'output', 'aria-live': 'polite' });
 // A text area keeps the line breaks of pasted text, which an input element would remove.
 const input = h('textarea', {
   rows: 1,
+  enterkeyhint: 'send',
   'aria-label': 'Command',
   placeholder: 'GET key',
   autocomplete: 'off',
@@ -63,6 +64,12 @@ export function open(page) {
     }
     input.addEventListener('input', inputChanged);
     input.addEventListener('keydown', onKey);
+    // Unlike a key event, this also covers the Enter key of a phone's keyboard.
+    input.addEventListener('beforeinput', (e) => {
+      if (e.inputType !== 'insertLineBreak') return;
+      e.preventDefault();
+      submit();
+    });
   }
   input.focus();
 }
@@ -80,10 +87,6 @@ function inputChanged() {
 function onKey(e) {
   if (e.isComposing) return;
   if (e.key === 'Tab' && !e.shiftKey && complete()) e.preventDefault();
-  if (e.key === 'Enter' && !e.shiftKey) {
-    e.preventDefault();
-    submit();
-  }
   const step = { ArrowUp: -1, ArrowDown: 1 }[e.key];
   if (!step || input.rows > 1) return;
   e.preventDefault();
