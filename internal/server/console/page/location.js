@@ -2,10 +2,12 @@
 
 import { h, setChildren } from './dom.js';
 import { post } from './server.js';
+import { state as known } from './state.js';
 
 // Returns a line that describes the key's location once the node has replied.
 export function locationOf(key) {
   const root = h('p', { class: 'none location' });
+  if (!known.live.rights.statistics) return root;
   post('/console/locate', { key: btoa(key) }).then(
     ({ slot, partition, leader, replicas, state }) =>
       setChildren(
