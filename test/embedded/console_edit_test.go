@@ -169,6 +169,30 @@ func TestConsoleEdit_NeedsOnlyThePermissionsOfItsCommands(t *testing.T) {
 	b.wantReply("HMGET shop:h plain timed", "1) \"new\"\n2) \"old\"")
 }
 
+func TestConsoleEdit_WorksOnAFullNodeWithoutEval(t *testing.T) {
+	b := startConsole(t, config.ConsoleWrite, func(c *vegadb.Config) {
+		c.DisabledCommands = "eval"
+		c.MemoryLimit = 16 << 20
+	})
+	other := b.otherClient(0)
+	other.HSet(t.Context(), "h", "a", "old", "b", "old")
+	for i := range 120 {
+		noise := make([]byte, 100_000) // does not compress
+		rand.Read(noise)
+		other.Set(t.Context(), strconv.Itoa(i), noise, 0)
+	}
+	if err := other.ConfigSet(t.Context(), "maxmemory", "8mb").Err(); err != nil {
+		t.Fatal(err)
+	}
+	e := changeField("h", "a", "old", "new")
+	b.wantEdit(e, console.EditRejected, "OOM")
+	e.Action = "remove"
+	b.wantEdit(e, console.EditDone, "")
+	b.wantReply("HKEYS h", `1) "b"`)
+	b.wantEdit(console.Edit{Action: "delete", Key: []byte("h"), Type: "hash"}, console.EditDone, "")
+	b.wantReply("EXISTS h", "(integer) 0")
+}
+
 // Another client keeps incrementing two fields of a hash, one of which the console increments too.
 // The console runs on each node in turn, so at least one of them is not the leader.
 func TestConsoleEdit_LosesNoConcurrentWriteInACluster(t *testing.T) {

@@ -25,18 +25,26 @@ function encode({ shown, ...edit }) {
 export class Editor {
   constructor(database) {
     this.database = database;
-    this.id = newId();
+    this.unresolved = new Map(); // from a request's content to its ID
   }
 
   // Returns a { status, reason } for each edit.
   async applyAll(edits) {
     $('told').hidden = true; // an earlier success must not look like the result of these edits
-    const body = { id: this.id, database: this.database, edits: edits.map(encode) };
-    const outcomes = await post('/console/edit', body).catch((error) => {
-      const status = error.code >= 400 && error.code < 500 ? 'rejected' : 'unknown';
-      return edits.map(() => ({ status, reason: error.message }));
+    const request = { database: this.database, edits: edits.map(encode) };
+    const content = JSON.stringify(request);
+    const isRetry = this.unresolved.has(content);
+    const id = this.unresolved.get(content) ?? newId();
+    const outcomes = await post('/console/edit', { id, ...request }).catch((error) => {
+      // The rejection of a retry says nothing about the first attempt.
+      const isRejected = error.code >= 400 && error.code < 500 && !isRetry;
+      return edits.map(() => ({
+        status: isRejected ? 'rejected' : 'unknown',
+        reason: error.message,
+      }));
     });
-    if (outcomes.every(({ status }) => status !== 'unknown')) this.id = newId();
+    if (outcomes.some(({ status }) => status === 'unknown')) this.unresolved.set(content, id);
+    else this.unresolved.delete(content);
     return outcomes;
   }
 

@@ -196,8 +196,8 @@ export class Value {
     // A changed text stays visible even if the key is gone, so that the user can copy it.
     place(slots.text, (stored !== undefined || this.text.changed) && this.text.field);
 
-    const mainAction = isText(type) ? 'set' : collections[type] && 'remove';
-    const obstacle = mainAction && obstacles[mainAction];
+    const mainAction = isText(type) ? 'set' : collections[type] && 'add';
+    const obstacle = mainAction && !may('change') && !may('remove') && obstacles[mainAction];
     patchChildren(
       slots.foot,
       may('add') && this.elements.addForm(),
