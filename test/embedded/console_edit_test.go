@@ -85,7 +85,8 @@ func setString(key, old, value string) console.Edit {
 
 func changeField(key, field, old, value string) console.Edit {
 	return console.Edit{
-		Action: "change", Key: []byte(key), Type: "hash", Element: []byte(field), Shown: shown(old), Value: []byte(value),
+		Action: "change", Key: []byte(key), Type: "hash",
+		Element: []byte(field), Shown: shown(old), Value: []byte(value),
 	}
 }
 

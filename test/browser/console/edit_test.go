@@ -32,7 +32,8 @@ func openKeys(t *testing.T, script string) keysPage {
 // open opens a key from the list, and waits until it has been read.
 func (p keysPage) open(key string) {
 	p.ClickElement(buttonIn(".list", key), 1)
-	p.Wait(fmt.Sprintf(`document.querySelector('.value h2')?.textContent === %q && %s`, key, buttonIn(".value", "Reload")))
+	p.Wait(fmt.Sprintf(`document.querySelector('.value h2')?.textContent === %q && %s`,
+		key, buttonIn(".value", "Reload")))
 }
 
 // fill replaces the text of a field.
@@ -143,7 +144,8 @@ func TestConsole_KeysCanBeCreatedExpiredRenamedAndDeleted(t *testing.T) {
 	for _, kind := range []string{"string", "ReJSON-RL", "hash", "list", "set", "zset", "stream"} {
 		p.doubleClick(".list", "New key…")
 		p.fill("dialog [name=name]", "new")
-		browser.Value[any](p.Page, fmt.Sprintf(`(s => { s.value = %q; s.onchange(); })(document.querySelector('dialog select'))`, kind))
+		browser.Value[any](p.Page, fmt.Sprintf(`(s => { s.value = %q; s.onchange(); })(
+			document.querySelector('dialog select'))`, kind))
 		if browser.Value[bool](p.Page, `!!document.querySelector('dialog [name=value]')`) {
 			p.fill("dialog [name=value]", "1")
 		}
@@ -272,7 +274,8 @@ func TestConsole_ValueThatCannotBeEditedSaysWhyAndKeepsItsOtherControls(t *testi
 	} {
 		p.open(key)
 		waitForText(p.Page, ".value", want.reason)
-		p.Wait(fmt.Sprintf(`(a => a.readOnly && a.value.startsWith(%q))(document.querySelector('.value textarea'))`, want.start))
+		p.Wait(fmt.Sprintf(`(a => a.readOnly && a.value.startsWith(%q))(
+			document.querySelector('.value textarea'))`, want.start))
 		p.fill(ttlField, "5000")
 		p.doubleClick(".value", "Save")
 		p.says("Saved " + key)
