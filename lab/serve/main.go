@@ -49,11 +49,11 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		return fmt.Errorf("%w (use -addr 127.0.0.1:0 to pick a free port)", err)
 	}
 	defer l.Close()
-	cache, err := os.UserCacheDir()
+	cache, err := site.CacheDir()
 	if err != nil {
 		return err
 	}
-	siteDir := filepath.Join(cache, "vegadb-lab", "site")
+	siteDir := filepath.Join(cache, "site")
 	if err := site.WritePage(siteDir, experiments.Recorded()); err != nil {
 		return err
 	}

@@ -9,4 +9,8 @@
 // Each experiment includes a recording of its first run, so the reader reaches the first verdict
 // without waiting for the simulator. The page loads the simulator in the background and shows a
 // progress bar.
+//
+// The address selects everything that the page shows, down to the step of a run (page/address.js).
+// The page does not parse scripts or validate settings. It passes them to the simulator as they
+// were entered, and shows the problems that the simulator reports.
 package site

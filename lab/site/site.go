@@ -63,10 +63,12 @@ func WritePage(dir string, recorded experiments.Recordings) error {
 // dir already has an up-to-date one. It prints a notice to progress before the first build, which
 // is slow.
 func WriteSimulator(ctx context.Context, dir string, progress io.Writer) error {
-	wasm, err := wasmCachePath()
+	cache, err := CacheDir()
 	if err != nil {
 		return err
 	}
+	// The uncompressed binary is kept, so that the Go toolchain rebuilds it only when the source changes.
+	wasm := filepath.Join(cache, "lab.wasm")
 	gzipPath := filepath.Join(dir, simulatorFile)
 	if _, err := os.Stat(wasm); err != nil {
 		fmt.Fprintln(progress, "building the simulator for the browser; the first build takes a few minutes")
@@ -84,10 +86,9 @@ func WriteSimulator(ctx context.Context, dir string, progress io.Writer) error {
 	return gzipFile(wasm, gzipPath)
 }
 
-// wasmCachePath returns the path of the uncompressed WebAssembly binary. The file is kept in the
-// user's cache directory, so that the Go toolchain rebuilds it only when the source changes. Each
-// checkout has its own file.
-func wasmCachePath() (string, error) {
+// CacheDir returns the directory for generated files that are reused between builds. Each checkout
+// has its own directory, so that a page is never served with the simulator of another version.
+func CacheDir() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
@@ -98,21 +99,26 @@ func wasmCachePath() (string, error) {
 	}
 	h := fnv.New64a()
 	h.Write([]byte(source))
-	return filepath.Join(cache, "vegadb-lab", fmt.Sprintf("%016x.wasm", h.Sum64())), nil
+	return filepath.Join(cache, "vegadb-lab", fmt.Sprintf("%016x", h.Sum64())), nil
 }
 
-// gzipFile writes a gzip-compressed copy of the file src to dst.
+// gzipFile writes a gzip-compressed copy of the file src to dst. It replaces dst atomically, because
+// an interrupted write would otherwise leave a truncated file that appears to be up to date.
 func gzipFile(src, dst string) error {
 	in, err := os.Open(src)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	out, err := os.Create(dst)
+	partial := dst + ".partial"
+	out, err := os.Create(partial)
 	if err != nil {
 		return err
 	}
 	z := gzip.NewWriter(out)
 	_, err = io.Copy(z, in)
-	return errors.Join(err, z.Close(), out.Close())
+	if err := errors.Join(err, z.Close(), out.Close()); err != nil {
+		return err
+	}
+	return os.Rename(partial, dst)
 }

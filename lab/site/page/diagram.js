@@ -47,13 +47,6 @@ function textWidth(text, narrow) {
   return ruler.measureText(text).width;
 }
 
-// Abbreviates a message label so that it fits between two lanes on a phone.
-const abbreviate = (text) =>
-  text
-    .replace('would you vote for me?', 'would you?')
-    .replace(/^vote for me.*/, 'vote for me')
-    .replace(/^(.{6}).{2,}( #\d+)$/, '$1…$2');
-
 export const lanesOf = (story) => [
   ...story.people.map((_, i) => firstClientLane + i),
   ...Array.from({ length: story.nodes }, (_, i) => i + 1),
@@ -309,7 +302,7 @@ export class Diagram {
       ? ex + dir * 14
       : own + Math.sign(other - own) * (this.gap / 2 + (this.narrow && hasClient ? 14 : 0));
     const above = y1 + (y2 - y1) * (arrow.lost ? 1 : (lx - sx) / (ex - sx)) - (arrow.lost ? 0 : 11);
-    const text = this.narrow && !hasClient ? abbreviate(arrow.text) : arrow.text;
+    const text = (this.narrow && arrow.short) || arrow.text;
     const w = textWidth(text, this.narrow);
     const left = lx - (arrow.lost ? (dir < 0 ? w : 0) : w / 2);
     // If the label would overlap a mark or another label, move it below the arrow or farther away.
@@ -334,11 +327,7 @@ export class Diagram {
     const pill = isPill(mark);
     const hideText =
       this.narrow && !pill && mark.lane < firstClientLane && mark.lane !== this.story.leader;
-    const text = hideText
-      ? ''
-      : this.narrow && ['value', 'same'].includes(mark.kind)
-        ? mark.text.replace(/.* = /, '= ')
-        : (mark.text ?? '');
+    const text = hideText ? '' : (this.narrow && mark.short) || (mark.text ?? '');
     const lane = this.x(mark.lane);
     const w = Math.max(textWidth(text, this.narrow) + (pill ? 14 : 12), 22);
     // Put the text on the left if a log entry's arrows leave to the right, or if the text would

@@ -16,15 +16,15 @@ function card(experiment) {
   const { number, topic, title, cells } = experiment;
   const found = Object.keys(savedResults(number)).length;
   const dots = Array.from({ length: cells }, (_, i) => `<i class="${i < found ? 'on' : ''}"></i>`);
-  return `<li><a href="#/${number}"><figure>${sketch(experiment.sketch)}</figure>
+  return `<li><a id="open-${number}" href="#/${number}"><figure>${sketch(experiment.sketch)}</figure>
     <small>${number} · ${escape(topic)}</small><h2>${escape(title)}</h2>
-    <p class="found" aria-label="${found} of ${cells} runs completed">${dots.join('')}</p>
+    <p class="found" role="img"
+      aria-label="${found} of ${cells} runs completed">${dots.join('')}</p>
   </a></li>`;
 }
 
-export function show(home, experiments) {
-  document.title = 'VegaDB laboratory';
-  home.innerHTML = `<div class="intro"><h1>What can go wrong between three computers?</h1>
+export function html(experiments) {
+  return `<div class="intro"><h1>What can go wrong between three computers?</h1>
     <p>Try fourteen short experiments on a real distributed database. VegaDB's own code runs in
       your browser, with a simulated network and disks that fail when you tell them to. Each
       experiment takes about five minutes.

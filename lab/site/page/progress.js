@@ -1,20 +1,24 @@
-// Stores the results of the runs that the user has completed in localStorage. If storage is
-// unavailable, the results last only until the page is closed.
+// Stores the results of the runs that the user has completed in localStorage. All tabs share that
+// storage, so it is read again for every access.
 const storageKey = 'vega-lab';
-let results = {};
-try {
-  results = JSON.parse(localStorage.getItem(storageKey)) ?? {};
-} catch {
-  // Storage is unavailable or contains invalid data, so start with no results.
+// The results that could not be stored. They last only until the page is closed.
+let unsaved;
+
+function read() {
+  try {
+    return unsaved ?? { ...JSON.parse(localStorage.getItem(storageKey)) };
+  } catch {
+    return {}; // Storage is unavailable or contains invalid data.
+  }
 }
 
-export const savedResults = (number) => results[number] ?? {};
+export const savedResults = (number) => ({ ...read()[number] });
 
 export function saveResult(number, cell, result) {
-  (results[number] ??= {})[cell] = result;
+  const results = { ...read(), [number]: { ...savedResults(number), [cell]: result } };
   try {
     localStorage.setItem(storageKey, JSON.stringify(results));
   } catch {
-    // Storage is unavailable, so the results remain in memory only.
+    unsaved = results;
   }
 }

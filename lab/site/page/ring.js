@@ -56,7 +56,7 @@ export class Ring {
     this.svg.replaceChildren();
     points.forEach((point, i) => this.arc(points.at(i - 1).at, point.at, point.n));
     ring.owners.forEach((originalOwner, i) => {
-      const move = moves.find((a) => a.text === `partition ${i + 1}`);
+      const move = moves.find((a) => a.partition === i + 1);
       if (!points.length) {
         this.arc((i - 0.46) / count, (i + 0.46) / count, move?.to ?? originalOwner);
       }

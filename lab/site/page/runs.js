@@ -1,73 +1,111 @@
 // Runs simulations in a web worker, so that the page stays responsive. A simulation turns an order
 // (its input) into a story (a record of what happened). It is deterministic, so stories are cached.
-//
-// The simulator is downloaded after the page has loaded, so that it does not delay the question.
+// Failures are not cached, and the next run repeats a download that has failed.
 
-import { reportProgress } from './loading.js';
+import { reportProgress, retryable } from './loading.js';
 
-const pending = new Map();
+// A download fails if it stalls for this long. There is no limit before its first byte, because
+// lab/serve does not respond until it has built the simulator.
+const stallLimitMs = 30_000;
+const runLimitMs = 120_000;
+// A run that the user has left may take this much longer, and then makes way for the next one.
+const abandonedLimitMs = 2000;
+
 const stories = new Map();
+// The promise of the compiled simulator, unless its download has not started or has failed.
+let loading;
+let loaded = false;
 let worker;
-let lastId = 0;
+// Runs execute one at a time. This promise resolves when the last one has ended.
+let queue = Promise.resolve();
 
-// Timings and results, exposed as window.lab for the browser tests.
-export const testState = (window.lab = { runs: [] });
+// What the stage has shown, exposed as window.lab for the browser tests and the lesson generator.
+export const testState = (window.lab = {});
 
-function onWorkerMessage({ data }) {
-  if (data.ready) testState.ready = Math.round(performance.now());
-  if (data.progress || data.ready || data.failed) reportProgress(data.progress);
-  const request = pending.get(data.id);
-  if (!request) return;
-  pending.delete(data.id);
-  if (data.error) return request.reject(Error(data.error));
-  testState.runs.push(Math.round(data.took));
-  request.resolve(data.story);
+export const isLoaded = () => loaded;
+
+// The page decompresses the simulator itself, so that any static web server can host the site.
+async function downloadSimulator() {
+  const request = new AbortController();
+  const response = await fetch('lab.wasm.gz', { signal: request.signal });
+  if (!response.ok) throw Error(`status ${response.status}`);
+  const progress = { loaded: 0, total: Number(response.headers.get('content-length')) };
+  const watch = () => setTimeout(() => request.abort(Error('the download stalled')), stallLimitMs);
+  let watchdog = watch();
+  const counter = new TransformStream({
+    transform(chunk, out) {
+      clearTimeout(watchdog);
+      watchdog = watch();
+      progress.loaded += chunk.length;
+      reportProgress(progress);
+      out.enqueue(chunk);
+    },
+    flush: () => clearTimeout(watchdog),
+  });
+  const code = response.body.pipeThrough(counter).pipeThrough(new DecompressionStream('gzip'));
+  return WebAssembly.compileStreaming(
+    new Response(code, { headers: { 'content-type': 'application/wasm' } }),
+  );
 }
 
-// Starts downloading the simulator. Later calls do nothing.
+// Starts downloading the simulator, unless that has already happened, and returns its promise.
 export function loadSimulator() {
-  if (worker) return;
-  worker = new Worker('worker.js', { type: 'module' });
-  worker.onmessage = onWorkerMessage;
+  if (loading) return loading;
   reportProgress({});
+  loading = downloadSimulator().finally(() => reportProgress());
+  loading.then(
+    () => (loaded = true),
+    () => (loading = undefined),
+  );
+  return loading;
 }
 
-export function run(order) {
-  const text = JSON.stringify(order);
-  loadSimulator();
-  if (!stories.has(text)) {
-    stories.set(
-      text,
-      new Promise((resolve, reject) => {
-        pending.set(++lastId, { resolve, reject });
-        worker.postMessage({ id: lastId, order: text });
-      }),
-    );
+// Executes an order in the worker, and returns the worker's reply. A worker that fails or takes too
+// long is terminated, and the next run starts a new one.
+async function execute(simulator, order, signal) {
+  const timers = [];
+  let onAbort;
+  try {
+    return await new Promise((resolve, reject) => {
+      const tooLong = Error(`The run was stopped after ${runLimitMs / 1000} s. Try a shorter one.`);
+      timers.push(setTimeout(reject, runLimitMs, tooLong));
+      onAbort = () => timers.push(setTimeout(reject, abandonedLimitMs, signal.reason));
+      signal.addEventListener('abort', onAbort);
+      worker ??= new Worker('worker.js', { type: 'module' });
+      worker.onmessage = ({ data }) => resolve(data);
+      worker.onerror = () => reject(retryable('The simulator could not be started.'));
+      worker.postMessage({ simulator, order });
+    });
+  } catch (error) {
+    worker?.terminate();
+    worker = undefined;
+    throw error;
+  } finally {
+    for (const timer of timers) clearTimeout(timer);
+    signal.removeEventListener('abort', onAbort);
   }
-  return stories.get(text);
 }
 
-// A shared link contains its order, compressed and base64url-encoded, in the URL fragment. Browsers
-// do not send the fragment to the server.
-const transform = async (bytes, stream) =>
-  new Uint8Array(await new Response(new Blob([bytes]).stream().pipeThrough(stream)).arrayBuffer());
+// Returns the story of an order if it has already been simulated.
+export const finishedRun = (order) => stories.get(JSON.stringify(order));
 
-export async function pack(order) {
-  const bytes = await transform(
-    new TextEncoder().encode(JSON.stringify(order)),
-    new CompressionStream('deflate-raw'),
-  );
-  return btoa(String.fromCharCode(...bytes))
-    .replaceAll('+', '-')
-    .replaceAll('/', '_')
-    .replaceAll('=', '');
-}
-
-export async function unpack(text) {
-  const bytes = Uint8Array.from(atob(text.replaceAll('-', '+').replaceAll('_', '/')), (c) =>
-    c.charCodeAt(0),
-  );
-  return JSON.parse(
-    new TextDecoder().decode(await transform(bytes, new DecompressionStream('deflate-raw'))),
-  );
+// Returns the story of an order. If the simulator rejects the order, the error has a problems
+// property, which lists the mistakes as { field, line, text }.
+export async function run(order, signal) {
+  signal.throwIfAborted();
+  const text = JSON.stringify(order);
+  const simulator = await loadSimulator().catch((error) => {
+    throw retryable(`The simulator could not be loaded (${error.message}).`);
+  });
+  const result = queue.then(async () => {
+    signal.throwIfAborted();
+    if (stories.has(text)) return stories.get(text);
+    const { story, problems, crash } = await execute(simulator, text, signal);
+    if (problems) throw Object.assign(Error(problems[0].text), { problems });
+    if (!story) throw Error(`The simulator failed: ${crash}`);
+    stories.set(text, story);
+    return story;
+  });
+  queue = result.catch(() => {});
+  return result;
 }

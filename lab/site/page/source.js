@@ -6,10 +6,15 @@ import { escape } from './text.js';
 const [, path = '', anchor = ''] = location.hash.split('#');
 const list = document.getElementById('source');
 document.title = document.getElementById('name').textContent = path;
-const response = /^\w[\w/-]*\.(go|md|patch)$/.test(path) && (await fetch(`source/${path}.txt`));
-const lines = response.ok
-  ? (await response.text()).trimEnd().split('\n')
-  : ['This file is not included in the laboratory.'];
+addEventListener('hashchange', () => location.reload());
+
+async function read() {
+  const response = /^\w[\w/-]*\.(go|md|patch)$/.test(path) && (await fetch(`source/${path}.txt`));
+  return response.ok ? response.text() : 'This file is not included in the laboratory.';
+}
+
+const text = await read().catch(() => 'The download failed. Reload the page to try again.');
+const lines = text.trimEnd().split('\n');
 
 const [name, type] = anchor
   .replace(/[^\w.]/g, '')

@@ -2,92 +2,145 @@
 // diagram, a row of cards that show the state of each client and node, and a player that steps
 // through the captions.
 
-import { Diagram, lanesOf } from './diagram.js';
+import * as address from './address.js';
+import * as cards from './cards.js';
+import { Diagram } from './diagram.js';
+import { $, setHTML } from './dom.js';
 import { progressBar } from './loading.js';
 import { Ring } from './ring.js';
-import { testState, run } from './runs.js';
+import { finishedRun, isLoaded, run, testState } from './runs.js';
 import { escape, plain, rich } from './text.js';
 
-const $ = (id) => document.getElementById(id);
-export const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)').matches;
+const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)').matches;
 export const isSmallScreen = () => innerWidth <= 900;
 const speeds = [1, 2, 0.5];
 
+// The story on the screen, and its diagram.
 let story;
 let diagram;
-let options;
+// The run that the player controls, or undefined if there is none. It has the options of show(),
+// and also the run's unfiltered story, the first step to play, and whether it has been watched.
+let current;
+// Which events are shown, as { all, key }. See address.js.
+let view = {};
+// viewChange is aborted when the user selects another view before the previous one is ready.
+let viewChange = new AbortController();
 let timer;
-let progressTimer;
 let onAddFault;
 let step = -1;
 let playing = false;
 let speed = 0;
-let ended = false;
 
-// visit is incremented whenever the user navigates to another page. Asynchronous code compares it
-// with an earlier value, so that it can discard results that belong to a previous page.
-export let visit = 0;
-
+// Stops the player. The diagram stays on the screen until the next one replaces it.
 export function leave() {
-  visit++;
   pause();
-  clearTimeout(progressTimer);
+  viewChange.abort();
+  current = undefined;
+  $('result').hidden = true;
 }
 
 // Shows a story's lanes without any events, along with an introductory caption. If faultHandler is
 // set, clicking a node calls it with the node and the current time.
 export function clear(newStory, intro, faultHandler) {
+  leave();
   onAddFault = faultHandler;
-  pause();
   story = newStory;
   step = -1;
-  options = {};
   document.body.classList.remove('ran');
   $('stage').classList.remove('soon');
-  $('result').hidden = true;
   if (story) {
     paint();
   } else {
     diagram = undefined;
     $('keys').hidden = true;
     $('diagram').replaceChildren();
-    $('cards').replaceChildren();
+    setHTML($('cards'), '');
   }
   $('scroll').scrollTop = 0;
-  $('sentence').innerHTML = `<p>${rich(intro)}</p>`;
+  say(rich(intro));
 }
 
-// Runs a simulation, and shows a progress message if it takes longer than 300 ms.
-export function simulate(order) {
-  pause();
-  clearTimeout(progressTimer);
-  const ownTimer = setTimeout(() => {
-    const text = testState.ready
-      ? 'Simulating…'
-      : `This run will start when the simulator has loaded.${progressBar()}`;
-    $('sentence').innerHTML = `<p>${text}</p>`;
+function say(html) {
+  $('sentence').innerHTML = `<p>${html}</p>`;
+}
+
+// Runs a simulation. While it takes longer than 300 ms, the caption says what it is waiting for.
+async function simulate(order, signal) {
+  let previous;
+  const progress = setInterval(() => {
+    const text = isLoaded() ? 'Simulating…' : 'This run will start when the simulator has loaded.';
+    if (text !== previous && !signal.aborted) say(text + progressBar());
+    previous = text;
   }, 300);
-  progressTimer = ownTimer;
-  return run(order).finally(() => clearTimeout(ownTimer));
+  try {
+    const result = await run(order, signal);
+    signal.throwIfAborted();
+    return result;
+  } finally {
+    clearInterval(progress);
+  }
 }
 
-// Plays a story, starting at the step from. onEnd is called once, when playback reaches the last
-// step. recorded indicates a prerecorded story, which omits the minor messages.
-export function show(newStory, { order, from = 0, note, onEnd, fast, recorded }) {
-  pause();
-  clearTimeout(progressTimer);
-  if (recorded) $('all').checked = false;
-  story = newStory;
-  step = -1;
-  options = { order, from, note, onEnd, fast, recorded };
-  ended = false;
-  document.body.classList.add('ran');
-  paint();
-  if (isSmallScreen()) $('stage').scrollIntoView({ behavior: reducedMotion ? 'auto' : 'smooth' });
-  goToStep(from, true);
-  if (reducedMotion) goToStep(Infinity);
-  else play();
+// Returns the story that shows a run in a view. A recording omits the minor messages, and is the
+// same run as the simulator's in all other respects.
+async function storyFor({ order, recording, whole }, { all, key }, signal) {
+  if (key !== undefined) {
+    return simulate({ ...order, key: key || whole.key, only: key !== '' }, signal);
+  }
+  return finishedRun(order) ?? (recording && !all ? recording : simulate(order, signal));
 }
+
+// Shows the run of an order as the current address describes it, and from then on keeps the address
+// up to date. It resolves once the run is on the screen, and rejects if the simulation fails or the
+// signal is aborted. The options are:
+//
+//   order       the simulator's input
+//   recording   the run's prerecorded story, if there is one
+//   firstStep   a function that returns the step at which to start playing a story
+//   note        a remark on that step
+//   fast        whether to show each step for a shorter time
+//   onEnd       a function that is called with the story when the user first sees the last step
+export async function show(options, signal) {
+  const { path, params } = address.current();
+  const newView = { all: 'all' in params, key: params.key };
+  const whole = await storyFor(options, { all: newView.all }, signal);
+  const isFiltered = newView.key !== undefined;
+  const shown = isFiltered ? await storyFor({ ...options, whole }, newView, signal) : whole;
+  signal.throwIfAborted();
+  story = shown;
+  view = newView;
+  step = -1;
+  const from = options.firstStep?.(story) ?? 0;
+  current = { ...options, path, params, whole, from, done: false };
+  document.body.classList.add('ran');
+  $('all').checked = view.all;
+  paint();
+  const isRestored = 'step' in params;
+  if (isSmallScreen()) {
+    $('stage').scrollIntoView({ behavior: reducedMotion || isRestored ? 'auto' : 'smooth' });
+  }
+  if ('done' in params) finish();
+  if (isRestored) {
+    goToStep((parseInt(params.step) || 1) - 1, true);
+  } else if (reducedMotion) {
+    goToStep(Infinity);
+  } else {
+    goToStep(from, true);
+    if (!current.done) play();
+  }
+  testState.shows = { hash: story.hash, recorded: story === options.recording };
+}
+
+function finish() {
+  const { whole, onEnd } = current;
+  current.done = true;
+  pause();
+  onEnd(whole);
+  testState.ended = { found: whole.found, legal: whole.verdict.legal, hash: whole.hash };
+}
+
+// Reports whether the user has chosen to see all messages.
+export const showsAll = () => !!current && view.all;
 
 // Calls change, which modifies the notes, while keeping the stage in the same place on the screen.
 // On a phone the notes are above the stage, so they could otherwise push it out of view.
@@ -110,11 +163,12 @@ function paint() {
   diagram = new (story.ring ? Ring : Diagram)($('diagram'), story, {
     width: box.clientWidth,
     tall: box.clientHeight,
-    all: $('all').checked,
+    all: !!view.all,
   });
   $('slider').max = Math.max(0, story.steps.length - 1);
   $('more').hidden = !!story.ring;
   renderKeys();
+  cards.layOut(story, !!onAddFault);
   $('dots').innerHTML =
     story.steps.length > 60
       ? ''
@@ -127,39 +181,38 @@ function renderKeys() {
   const all = story.keys ?? [];
   const now = story.only ? story.key : '';
   $('keys').hidden = all.length < 2;
-  const keyButton = (key) => `<button data-key="${escape(key)}" aria-pressed="${key === now}"
-    ${options.order ? '' : 'disabled'}>${escape(key || 'all keys')}</button>`;
-  $('keys').innerHTML = `Follow ${['', ...all].map(keyButton).join(' ')}`;
+  const keyButton = (key, i) => `<button id="key-${i}" data-key="${escape(key)}"
+    aria-pressed="${key === now}">${escape(key || 'all keys')}</button>`;
+  setHTML($('keys'), `Follow ${['', ...all].map(keyButton).join(' ')}`);
 }
 
-// Shows only the events that involve key. An empty string selects all keys.
-async function follow(key) {
-  if (!(await resimulate({ ...options.order, key: key || story.key, only: key !== '' }))) return;
-  $('keys').querySelector('[aria-pressed=true]').focus();
-  testState.follows = key;
-}
-
-// Simulates the current scenario again with a modified order, and returns to the same point in
-// time. Returns false if the simulation failed or the user has since opened another run.
-async function resimulate(order) {
-  const previous = story;
-  const now = story.steps[step]?.t ?? 0;
-  const newStory = await simulate(order).catch((error) => {
-    if (story === previous) {
-      $('sentence').innerHTML = `<p class="error">${escape(error.message)}</p>`;
-    }
-  });
-  if (!newStory || story !== previous) return false;
+// Shows the current run in another view, at the same point in the run. If that fails, the caption
+// has the error, and the controls return to the view that is still on the screen.
+async function changeView(change) {
+  if (!current) return;
+  pause();
+  viewChange.abort();
+  viewChange = new AbortController();
+  const { signal } = viewChange;
+  const newView = { ...view, all: $('all').checked, ...change };
+  let newStory;
+  try {
+    newStory = await storyFor(current, newView, signal);
+  } catch (error) {
+    if (signal.aborted) return;
+    say(`<span class="error">${escape(error.message)}</span>`);
+    $('all').checked = view.all;
+    return;
+  }
+  if (newView.key !== view.key) {
+    const now = story.steps[step]?.t ?? 0;
+    step = newStory.steps.findLastIndex((s) => s.t <= now);
+  }
   story = newStory;
-  options.recorded = false;
-  step = Math.max(
-    0,
-    newStory.steps.findLastIndex((s) => s.t <= now),
-  );
+  view = newView;
   paint();
   goToStep(step, true);
-  testState.simulated = newStory.hash;
-  return true;
+  testState.shows = { hash: story.hash, recorded: story === current.recording };
 }
 
 // Returns the time at which step i ends.
@@ -168,12 +221,12 @@ const endTimeOf = (i) => (i < 0 ? -Infinity : (story.steps[i + 1]?.t ?? Infinity
 function draw() {
   diagram.show(endTimeOf(step), step);
   diagram.render($('scroll').scrollTop, $('scroll').clientHeight);
-  renderCards();
+  cards.update(story, endTimeOf(step));
 }
 
 // Shows step i. If jump is true, the diagram scrolls to the step without animation.
-export function goToStep(i, jump = reducedMotion) {
-  if (!document.body.classList.contains('ran')) return;
+function goToStep(i, jump = reducedMotion) {
+  if (!current) return;
   step = Math.max(0, Math.min(i, story.steps.length - 1));
   showCaption(step);
   $('slider').value = step;
@@ -184,91 +237,31 @@ export function goToStep(i, jump = reducedMotion) {
     behavior: jump || (!playing && story.steps.length > 60) ? 'auto' : 'smooth',
   });
   draw();
-  const last = step === story.steps.length - 1;
+  const last = step >= story.steps.length - 1;
   $('result').hidden = !last;
-  if (last && !ended) {
-    ended = true;
-    pause();
-    options.onEnd?.();
-  }
+  if (last) pause();
+  if (last && !current.done) finish();
+  address.replace(current.path, { ...current.params, step: step + 1, done: current.done, ...view });
 }
 
 function showCaption(i) {
-  const current = story.steps[i];
-  if (!current) return;
-  const showNote = i > 0 && i === options.from && options.note;
-  const note = showNote ? `<small>${escape(options.note)}</small>` : '';
-  const time = story.people.length && `${Math.max(0, current.t).toFixed(1)} ms`;
-  $('sentence').innerHTML = `<p>${note}${rich(current.text)}</p>
-    <code>${[time, escape(current.code ?? '')].filter(Boolean).join('<br>')}</code>`;
-  $('slider').setAttribute('aria-valuetext', plain(current.text));
-}
-
-// Renders the cards, which show each client's latest reply and each node's current state.
-function renderCards() {
-  const now = {};
-  const end = endTimeOf(step);
-  const showTerms = new Set(story.states.map((s) => s.term)).size > 1;
-  for (const s of story.states) {
-    if (!now[s.n] || s.t < end) now[s.n] = s;
-  }
-  const people = story.people.map((name, i) => {
-    const mark = story.marks.findLast((mark) => mark.lane === 101 + i && mark.t < end);
-    const texts = { call: '…', timeout: '?', odd: escape(mark?.text), reply: escape(mark?.text) };
-    const size = mark?.text?.length > 7 ? 'long' : '';
-    return `<div class="card client"><h2>${escape(name)}</h2><small>&nbsp;</small>
-      <p class="big ${size}">${texts[mark?.kind] ?? '&nbsp;'}</p></div>`;
-  });
-  const nodes = Array.from({ length: story.nodes }, (_, i) =>
-    nodeCard(now[i + 1] ?? { n: i + 1, role: 'down', value: '' }, showTerms),
-  );
-  $('cards').style.gridTemplateColumns = `repeat(${lanesOf(story).length}, 1fr)`;
-  $('cards').innerHTML = people.join('') + nodes.join('');
-}
-
-const roles = { leader: 'leader', seeking: 'no leader', down: 'down', spare: 'not in use' };
-const entryStates = { written: 'written', disk: 'on disk', committed: 'committed' };
-
-function nodeCard(state, showTerms) {
-  const snapshot = state.snap
-    ? '<i class="snap" title="A snapshot that replaces all earlier entries">▣</i>'
-    : '';
-  const entries = (state.log ?? []).map((entry) => {
-    const label = escape(entry.text).replace(/^(.*) (#\d+)$/, '<b>$1</b> $2');
-    return `<i class="${entry.is}" title="${entryStates[entry.is]}">${label}</i>`;
-  });
-  const cells = snapshot + entries.join('');
-  const about = state.about
-    ? escape(state.about)
-    : [
-        roles[state.role],
-        showTerms &&
-          !['down', 'member', 'spare'].includes(state.role) &&
-          `<span>term ${state.term}</span>`,
-      ]
-        .filter(Boolean)
-        .join(' <span>·</span> ');
-  const value = ['down', 'spare'].includes(state.role) ? '–' : escape(state.value || '–');
-  const emptyLog = state.role === 'down' ? 'disk: empty' : 'log: empty';
-  const log =
-    state.role === 'member'
-      ? `<p class="log">${state.value === '1' ? 'partition' : 'partitions'}</p>`
-      : `<p class="log" aria-label="Latest log entries">${cells || emptyLog}</p>`;
-  const faultButton = `<button data-break="${state.n}"
-    aria-label="Add a fault at node ${state.n}">break…</button>`;
-  return `<div class="card ${state.role} n${state.n}"><h2>node ${state.n}</h2>
-    <small>${about || '&nbsp;'}</small>
-    <p class="big ${state.value.length > 7 ? 'long' : ''}">${value}</p>
-    ${log}
-    ${onAddFault ? faultButton : ''}</div>`;
+  const caption = story.steps[i];
+  if (!caption || !current) return;
+  const showNote = i > 0 && i === current.from && current.note;
+  const note = showNote ? `<small>${escape(current.note)}</small>` : '';
+  const time = story.people.length && `${Math.max(0, caption.t).toFixed(1)} ms`;
+  $('sentence').innerHTML = `<p>${note}${rich(caption.text)}</p>
+    <code>${[time, escape(caption.code ?? '')].filter(Boolean).join('<br>')}</code>`;
+  $('slider').setAttribute('aria-valuetext', plain(caption.text));
 }
 
 function play() {
+  if (!current) return;
   if (step === story.steps.length - 1) goToStep(0);
   playing = true;
   // Show each step for long enough to read its caption.
   const delayMs = () =>
-    ((900 + $('sentence').firstChild.textContent.length * 24) * (options.fast ? 0.7 : 1)) /
+    ((900 + $('sentence').firstChild.textContent.length * 24) * (current.fast ? 0.7 : 1)) /
     speeds[speed];
   const advance = () => {
     goToStep(step + 1);
@@ -278,7 +271,7 @@ function play() {
   renderPlayButton();
 }
 
-export function pause() {
+function pause() {
   playing = false;
   clearTimeout(timer);
   renderPlayButton();
@@ -286,14 +279,14 @@ export function pause() {
 
 function renderPlayButton() {
   const icon = playing ? 'M5 4h4v12H5zM11 4h4v12h-4z' : 'M5 3l12 7l-12 7z';
-  $('play').innerHTML = `<svg viewBox="0 0 20 20"><path d="${icon}"/></svg>`;
+  $('play').querySelector('path').setAttribute('d', icon);
   $('play').setAttribute('aria-label', playing ? 'Pause' : 'Play');
   $('play').title = `${playing ? 'Pause' : 'Play'} (space)`;
 }
 
 // Event handlers for the player's controls.
 $('keys').onclick = (e) => {
-  if (e.target.dataset.key !== undefined) follow(e.target.dataset.key);
+  if (e.target.dataset.key !== undefined) changeView({ key: e.target.dataset.key });
 };
 
 const afterPause = (f) => () => {
@@ -314,14 +307,7 @@ $('speed').onclick = () => {
   $('speed').textContent = { 1: '1×', 2: '2×', 0.5: '½×' }[speeds[speed]];
 };
 
-$('all').onchange = () => {
-  if (options.recorded) {
-    resimulate(options.order);
-  } else if (story) {
-    paint();
-    goToStep(step);
-  }
-};
+$('all').onchange = () => changeView({});
 
 $('result').onclick = () =>
   ($('verdict') ?? $('notes')).scrollIntoView({
@@ -334,19 +320,19 @@ $('scroll').onscroll = () => diagram?.render($('scroll').scrollTop, $('scroll').
 // Hovering over an event shows its description, and hovering elsewhere shows the caption of the
 // step under the pointer. Clicking jumps to that step.
 const stepUnderPointer = (e) =>
-  diagram && step >= 0 ? diagram.stepAt(e.clientY - $('diagram').getBoundingClientRect().top) : -1;
+  current ? diagram.stepAt(e.clientY - $('diagram').getBoundingClientRect().top) : -1;
 
 $('diagram').onpointermove = (e) => {
-  if (playing || e.pointerType === 'touch') return;
+  if (!current || playing || e.pointerType === 'touch') return;
   const i = stepUnderPointer(e);
-  diagram?.highlight(diagram.hover, i <= step ? i : -1);
+  diagram.highlight(diagram.hover, i <= step ? i : -1);
   const event = e.target.closest('[data-says]');
-  if (event) $('sentence').innerHTML = `<p>${escape(event.dataset.says)}</p>`;
+  if (event) say(escape(event.dataset.says));
   else if (i >= 0 && i <= step) showCaption(i);
 };
 
 $('diagram').onpointerleave = () => {
-  if (diagram && step >= 0 && !playing) {
+  if (current && !playing) {
     diagram.highlight(diagram.hover, -1);
     showCaption(step);
   }
@@ -365,7 +351,7 @@ $('diagram').onclick = (e) => {
 
 const clickedNode = (e) =>
   Number(e.target.closest('.card')?.querySelector('[data-break]')?.dataset.break);
-// Pause on pointerdown, because otherwise the next step could replace the button in mid-click.
+// Pause on pointerdown, because otherwise the next step could replace the text in mid-click.
 $('cards').onpointerdown = (e) => {
   if (clickedNode(e)) pause();
 };
@@ -380,32 +366,25 @@ function openFaultMenu(node, i) {
   onAddFault(node, Math.max(0, Math.floor(story.steps[i]?.t ?? 0) - 1));
 }
 
+// Space keeps its usual meaning on these controls. The exception is a button that has the data-plays
+// attribute, because it started the current run and would only restart it.
+const usesSpace = 'button:not([data-plays]), summary, [type=checkbox]';
+const usesAllKeys = 'textarea, select, input:not([type=range], [type=checkbox])';
+
 addEventListener('keydown', (e) => {
-  if (
-    step < 0 ||
-    $('menu').open ||
-    e.target.matches('input, textarea, select') ||
-    e.ctrlKey ||
-    e.metaKey ||
-    e.altKey
-  ) {
-    return;
-  }
-  if (e.key === 'ArrowRight') {
-    $('next').click();
-  } else if (e.key === 'ArrowLeft') {
-    $('back').click();
-  } else if (e.key === ' ' && !e.target.matches('button, a, summary')) {
-    e.preventDefault();
-    $('play').click();
-  }
+  const hasModifier = e.ctrlKey || e.metaKey || e.altKey;
+  if (!current || hasModifier || $('menu').open || e.target.matches(usesAllKeys)) return;
+  const button = { ArrowRight: 'next', ArrowLeft: 'back', ' ': 'play' }[e.key];
+  if (!button || (button === 'play' && e.target.matches(usesSpace))) return;
+  e.preventDefault();
+  if (button !== 'play' || !e.repeat) $(button).click();
 });
 
 let width;
 new ResizeObserver(([{ contentRect: r }]) => {
   if (story && r.width && r.width !== width) {
     paint();
-    if (step >= 0) goToStep(step);
+    goToStep(step);
   }
   width = r.width;
 }).observe($('scroll'));
