@@ -94,6 +94,24 @@ func TestLab_AddressHoldsTheRunOfFreePlay(t *testing.T) {
 	check(p, whatIsShown, want)
 }
 
+func TestLab_UnfinishedScriptSurvivesAReloadAndAnotherPage(t *testing.T) {
+	p := Open(t, withoutSimulator(t)+"#/free")
+	typeScript(p, "Ana 20 pu")
+	p.Reload()
+	p.Wait("document.querySelector('textarea')?.value === 'Ana 20 pu'")
+	openExperiment(p, 1)
+	Value[any](p, "history.back()")
+	p.Wait("document.querySelector('textarea')?.value === 'Ana 20 pu'")
+}
+
+// Browsers ignore a page that changes its address too often.
+func TestLab_AddressFollowsAFastSlider(t *testing.T) {
+	p := Open(t, withoutSimulator(t)+"#/1?guess=1&step=1")
+	awaitRun(p)
+	Value[any](p, "for (let i = 0; i < 150; i++) { next.click(); back.click() }; next.click(); next.click()")
+	p.Wait("location.hash === '#/1?guess=1&step=3'")
+}
+
 func TestLab_WrongAddressIsExplained(t *testing.T) {
 	p := Open(t, withoutSimulator(t)+"#/1?guess=1&step=999")
 	awaitRun(p)

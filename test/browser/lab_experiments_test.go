@@ -2,6 +2,7 @@ package browser
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
@@ -139,7 +140,27 @@ func TestLab_LinksShowTheCodeOfTheCheckout(t *testing.T) {
 	startRun(p, "[data-guess]")
 	skipToEnd(p)
 	p = Open(t, Value[string](p, "document.querySelector('.links a').href")) // the link opens a new tab
-	p.Wait("document.querySelector('#source .here')?.textContent.includes(' Propose(')")
+	awaitText(p, "#source .here", " Propose(")
+
+	// Every link to a function or a section must highlight its line.
+	for _, e := range experiments.All() {
+		var targets []string
+		for _, code := range e.Code {
+			targets = append(targets, code.File+"#"+code.Func)
+		}
+		for _, link := range e.Read {
+			if strings.Contains(link.To, ".md#") {
+				targets = append(targets, link.To)
+			}
+		}
+		for _, target := range targets {
+			Value[any](p, fmt.Sprintf("location.hash = %q", target))
+			p.Wait(fmt.Sprintf("source.dataset.shows === %q", target))
+			if !Value[bool](p, "!!document.querySelector('#source .here')") {
+				t.Errorf("experiment %d: no line is highlighted for %s", e.Number, target)
+			}
+		}
+	}
 }
 
 // Clicking a key filters the diagram down to the events of that key.

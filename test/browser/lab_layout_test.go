@@ -34,7 +34,8 @@ func TestLab_PhoneKeepsThePictureInViewAtTheVerdict(t *testing.T) {
 // layoutProblems is a JavaScript expression that lists the labels that overlap or are clipped.
 const layoutProblems = `(() => {
 	const problems = [], svg = document.getElementById('diagram'), frame = svg.getBoundingClientRect();
-	const shapes = [...svg.querySelectorAll('text, .mark rect, .mark circle')].filter(e => e.tagName !== 'text' || e.textContent)
+	const shapes = [...svg.querySelectorAll('text, .mark rect, .mark circle')]
+		.filter(e => e.tagName !== 'text' || e.textContent)
 		.map(e => ({ e, box: e.getBoundingClientRect(), name: e.textContent || 'the mark ' + e.parentNode.textContent }));
 	for (const [i, a] of shapes.entries()) {
 		if (a.box.left < frame.left - 1 || a.box.right > frame.right + 1) problems.push(a.name + ' is cut off');

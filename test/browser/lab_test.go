@@ -65,8 +65,8 @@ func TestMain(m *testing.M) {
 }
 
 // intercept returns the URL of a copy of the site. Requests for the given file go to serve, which
-// may pass them on to the real site.
-func intercept(t *testing.T, file string, serve func(w http.ResponseWriter, r *http.Request, site http.Handler)) string {
+// may pass them on to its last argument, the real site.
+func intercept(t *testing.T, file string, serve func(http.ResponseWriter, *http.Request, http.Handler)) string {
 	t.Helper()
 	target, err := url.Parse(laboratory)
 	if err != nil {

@@ -16,11 +16,13 @@
 //   key=note            follow this key, or all keys if the value is empty
 
 // Browsers limit how often a page may change its address: Safari allows 100 changes in 10 seconds.
-// Dragging the slider would exceed that, so changes beyond a burst wait for a pause.
+// Dragging the slider could exceed that, so changes beyond a burst wait for a pause.
 const burst = { changes: 50, ms: 10_000, pauseMs: 300 };
 let recentChanges = 0;
 let delayedChange;
 let listener;
+// The current history entry, as { fragment, draft }, including any change that is still delayed.
+let entry;
 
 // Returns the current address as a path, such as "5" or "s/ORDER", and an object of parameters.
 export function current() {
@@ -43,6 +45,7 @@ export function format(path, params = {}) {
 export function listen(show) {
   listener = () => {
     clearTimeout(delayedChange);
+    entry = { fragment: location.hash, draft: history.state };
     show(current());
   };
   history.scrollRestoration = 'manual';
@@ -50,8 +53,10 @@ export function listen(show) {
   listener();
 }
 
-// Goes to an address, which becomes a new entry in the browser's history.
+// Goes to an address, which becomes a new entry in the browser's history. The previous entry loses
+// its draft, so that going back shows the previous run with its own settings.
 export function go(path, params) {
+  history.replaceState(null, '', entry.fragment);
   history.pushState(null, '', format(path, params));
   listener();
 }
@@ -59,10 +64,18 @@ export function go(path, params) {
 // Shows the current address again, without loading the page.
 export const retry = () => listener();
 
-// Updates the current history entry to match what the page already shows.
-export function replace(path, params) {
+// Updates the current address to match what the page already shows.
+export const replace = (path, params) => updateEntry({ fragment: format(path, params) });
+
+// A draft is an order that the user has edited but not yet run. It is stored in the history entry,
+// so it survives a reload or a visit to another page, but is not part of a link.
+export const draft = () => entry.draft;
+export const saveDraft = (order) => updateEntry({ draft: order });
+
+function updateEntry(change) {
+  entry = { ...entry, ...change };
   const write = () => {
-    history.replaceState(null, '', format(path, params));
+    history.replaceState(entry.draft, '', entry.fragment);
     recentChanges++;
     setTimeout(() => recentChanges--, burst.ms);
   };

@@ -17,7 +17,7 @@ const bugs = {
   'skipped-fsync': 'fsync is never called',
   'long-lease': 'the leader trusts its lease for too long',
 };
-const fsyncModes = { always: 'immediately', everysec: 'every second', never: 'eventually' };
+const fsyncModes = { always: 'always', everysec: 'everysec', never: 'never' };
 const retryModes = { '': 'retries the write', no: 'gives up and reports “unknown”' };
 
 // A link may claim any number of nodes. The page draws at most this many.

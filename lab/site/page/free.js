@@ -21,7 +21,7 @@ const exampleOrder = {
 // The order in the address.
 let order;
 
-const formIsUnchanged = () => JSON.stringify(form.read()) === JSON.stringify(order);
+const formShows = (other) => JSON.stringify(form.read()) === JSON.stringify(other);
 
 // Returns the order at a path. It checks only the structure that the form relies on.
 async function orderAt(path) {
@@ -42,7 +42,8 @@ export async function open(path, signal) {
   order = found;
   document.title = 'Free play · VegaDB laboratory';
   // After the user's own Run, the form stays in place, with its focus, caret and undo history.
-  if (!$('free') || !formIsUnchanged()) render();
+  const edited = address.draft() ?? order;
+  if (!$('free') || !formShows(edited)) render(edited);
   problems.clear();
   $('verdict').replaceChildren();
   $('status').replaceChildren();
@@ -66,22 +67,25 @@ function clearStage(caption) {
   stage.clear({ people: [], nodes, leader: 1, states, ...events }, caption, form.addFault);
 }
 
-function render() {
-  const isSeed = 'flags' in order;
+function render(edited) {
+  const isSeed = 'flags' in edited;
   setHTML($('notes'), ''); // discards the user's edits even if the HTML is the same as before
   setHTML(
     $('notes'),
     `<p class="eyebrow">Free play</p>
     <h1>${isSeed ? 'A seed from the test suite' : 'Your own experiment'}</h1>
-    <form id="free" novalidate autocomplete="off">${form.fields(order)}
+    <form id="free" novalidate autocomplete="off">${form.fields(edited)}
       <p id="actions" class="row"><button id="run" class="run">Run</button>
         <button type="button" id="copy">Copy link</button></p>
       <p id="status" role="status"></p></form>
     <div id="verdict" aria-live="polite"></div>
     ${isSeed ? '' : form.scriptHelp}`,
   );
-  form.attach(order);
-  $('free').oninput = () => $('run').removeAttribute('data-plays');
+  form.attach(edited);
+  $('free').oninput = () => {
+    $('run').removeAttribute('data-plays');
+    address.saveDraft(form.read());
+  };
   $('free').onsubmit = async (event) => {
     event.preventDefault();
     if (isReadable()) address.go(await address.pathOf(form.read()), { all: stage.showsAll() });
@@ -104,7 +108,7 @@ function setStatus(html) {
 // Copies the link to what the form describes. If that is the run on the stage, the link includes
 // the step.
 async function copyLink() {
-  const isCurrent = formIsUnchanged() && address.current().path !== 'free';
+  const isCurrent = formShows(order) && address.current().path !== 'free';
   const fragment = isCurrent ? location.hash : address.format(await address.pathOf(form.read()));
   const url = new URL(fragment, location.href).href;
   try {
@@ -126,14 +130,14 @@ async function play(signal) {
   try {
     await stage.show({ order, firstStep, onEnd: showVerdict }, signal);
     stage.keepInView(() => $('status').replaceChildren());
-    $('run').toggleAttribute('data-plays', formIsUnchanged());
+    $('run').toggleAttribute('data-plays', formShows(order));
   } catch (error) {
     if (signal.aborted) return;
     $('status').replaceChildren();
     if (error.problems) {
       clearStage('This run cannot start. The form shows what needs to be corrected.');
       // The user may have resumed typing while the simulator was loading.
-      problems.show(error.problems, formIsUnchanged());
+      problems.show(error.problems, formShows(order));
     } else {
       clearStage('This run could not be simulated.');
       setStatus(errorMessage(error));
