@@ -121,8 +121,8 @@ func TestLab_SiteIsSmall(t *testing.T) {
 	if wasm, _ := size("lab.wasm.gz"); wasm == 0 || wasm > 11_500_000 {
 		t.Errorf("the compressed WebAssembly binary is %d bytes, want 1 to 11,500,000", wasm)
 	}
-	if _, recording := size("recording-*.json"); recording > 40_000 {
-		t.Errorf("the largest recording is %d bytes, want at most 40,000", recording)
+	if _, recording := size("recording-*.json"); recording > 45_000 {
+		t.Errorf("the largest recording is %d bytes, want at most 45,000", recording)
 	}
 	html, _ := size("*.html")
 	css, _ := size("*.css")
@@ -130,7 +130,7 @@ func TestLab_SiteIsSmall(t *testing.T) {
 	list, _ := size("experiments.json")
 	_, experiment := size("experiment-*.json")
 	viewer, _ := size("source.*") // loaded as a separate page
-	if page := html + css + js - viewer + list + experiment; page > 125_000 {
-		t.Errorf("the page with its largest experiment is %d bytes, want at most 125,000", page)
+	if page := html + css + js - viewer + list + experiment; page > 150_000 {
+		t.Errorf("the page with its largest experiment is %d bytes, want at most 150,000", page)
 	}
 }

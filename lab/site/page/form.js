@@ -40,10 +40,11 @@ export const scriptHelp = `<details id="help"><summary>Script syntax</summary>
     <code>session</code> and <code>bounded</code>. A bounded read returns data that is at most one
     second old, or at most 200 ms old with <code>age=200</code>.</p>
   <p>Append <code>x50/20</code> to run an operation 50 times at 20 ms intervals. Append
-    <code>ttl=300</code> to make a lock expire after 300 ms.</p>
-  <p>A value may consist of several words. Put a key or value in double quotes if it looks like an
-    option, as in <code>"x5"</code>. A line that starts with <code>#</code> is a comment.</p>
-  </details>`;
+    <code>ttl=300</code> to make a lock expire after 300 ms. A client that does not get its lock
+    skips its remaining operations.</p>
+  <p>A value may consist of several words. Use double quotes for a key with spaces, or for a word
+    that looks like an option, as in <code>put "my key" "@home"</code>. A line that starts with
+    <code>#</code> is a comment.</p></details>`;
 
 // Returns the HTML for the fields of an order. Call attach once it is in the document.
 export function fields(order) {
