@@ -84,6 +84,15 @@ func (p keysPage) write(command string) {
 	}
 }
 
+// reopenWith changes the rules of the console's user, and opens a page. It leaves the console first,
+// because an open page would reload itself at an unpredictable moment.
+func (p keysPage) reopenWith(rules, page string) {
+	p.t.Helper()
+	p.Go("about:blank")
+	p.write("ACL SETUSER default " + rules)
+	p.Go(pageURL(p.n, page))
+}
+
 // oneKeyOfEachType creates keys that expire at the Unix time 4000000000, as does the hash's field.
 const oneKeyOfEachType = `redis.call('SET', 'string', 'old')
 	redis.call('JSON.SET', 'json', '$', '1')
@@ -312,7 +321,7 @@ func TestConsole_KeyControlsMatchThePermissions(t *testing.T) {
 		redis.call('HSET', 'shop:h', 'a', 'old')`)
 	const controls = `[...document.querySelectorAll('.value > div button')].map(b => b.textContent).join(' ')`
 	for _, c := range []struct{ rules, key, shows, want string }{
-		{"~shop:* %R~price:* +@all", "price:1", "NOPERM", "Reload"},
+		{"~shop:* %R~price:* +@all -@dangerous", "price:1", "NOPERM", "Reload"},
 		{"~* +@all -memory", "shop:1", "string · 1 B · does not expire", "Save Reload Rename Delete"},
 		{"~* +@all -pttl -strlen -del -renamenx", "shop:1", "string · about", "Save Reload Delete"},
 		{"~* +@all -get -expire", "shop:1", "'get'", "Reload Rename Delete"},
@@ -320,9 +329,7 @@ func TestConsole_KeyControlsMatchThePermissions(t *testing.T) {
 		{"~* +@read +hdel", "shop:h", "old", "Previous Next Remove Reload"},
 		{"~* +@read +@write", "shop:h", "old", "Previous Next Edit Remove Add Save Reload Rename Delete"},
 	} {
-		p.write("ACL SETUSER default resetkeys -@all " + c.rules + " +info +acl")
-		p.fill("#keys [type=search]", c.key)
-		p.Press("\r")
+		p.reopenWith("resetkeys -@all "+c.rules+" +acl", "keys/0/"+c.key)
 		waitForText(p.Page, ".value", c.shows)
 		p.Wait(fmt.Sprintf(`%s === %q`, controls, c.want))
 	}
@@ -331,9 +338,7 @@ func TestConsole_KeyControlsMatchThePermissions(t *testing.T) {
 	p.doubleClick("dialog", "Save")
 	p.says("Saved a")
 
-	p.write("ACL SETUSER default resetkeys ~shop:1 %R~* +@all")
-	p.fill("#keys [type=search]", "")
-	p.Press("\r")
+	p.reopenWith("resetkeys ~shop:1 %R~* +@all", "keys")
 	p.doubleClick(".list", "Delete these…")
 	waitForText(p.Page, "dialog", "You may not delete 2 of them")
 	p.doubleClick("dialog", "Delete")

@@ -87,8 +87,7 @@ func TestConsole_MemoryAcceptsAPrefixWithAStar(t *testing.T) {
 	p.Press("\r")
 	waitForText(p.Page, ".scanned", "All 2 keys")
 
-	p.write("ACL SETUSER default -memory")
-	p.Reload()
+	p.reopenWith("-memory", "memory")
 	waitForText(p.Page, "#memory", "requires permission to run SCAN and MEMORY USAGE")
 	waitForText(p.Page, ".resident", "keys and values")
 }
@@ -96,8 +95,7 @@ func TestConsole_MemoryAcceptsAPrefixWithAStar(t *testing.T) {
 func TestConsole_SearchWorksWithoutPermissionToListIndexes(t *testing.T) {
 	p := openKeys(t, `redis.call('HSET', 'pet:1', 'name', 'Rex', 'photo', string.rep('x', 2000000))`)
 	p.write("FT.CREATE pets PREFIX 1 pet: SCHEMA name TEXT age NUMERIC breed TAG")
-	p.write("ACL SETUSER default -@all +@read +info")
-	p.Click(`#nav a[href="#/search"]`)
+	p.reopenWith("-@all +@read", "search")
 	p.fill(".indexes input", "pets")
 	p.Press("\r")
 	p.Press("Rex\r")

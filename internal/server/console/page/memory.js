@@ -59,7 +59,7 @@ function bar(sizes, whole) {
 }
 
 export function show() {
-  resident.hidden = state.live.rights.statistics === false;
+  resident.hidden = !state.live.rights.statistics;
   if (resident.hidden) return;
   const { node, server, memory } = state.live.facts;
   const sizes = server.resident_bytes;
