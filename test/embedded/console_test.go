@@ -417,6 +417,24 @@ func TestConsole_LiveShowsWhatTheUserMayDo(t *testing.T) {
 	}
 }
 
+func TestConsole_ShowsNoStatisticsToAUserWhoMayNotRunInfo(t *testing.T) {
+	b := startConsole(t, config.ConsoleWrite)
+	b.run("ACL SETUSER rea -info")
+	rea := b.as("rea")
+	var live console.Live
+	if err := json.Unmarshal([]byte(rea.want(200, "GET", "/console/live", "")), &live); err != nil {
+		t.Fatal(err)
+	}
+	if live.Permissions.Statistics || len(live.Reports)+len(live.About) > 0 || live.Facts.Node.Partitions > 0 {
+		t.Errorf("the live state is %+v, want no statistics", live)
+	}
+	rea.want(403, "GET", "/console/cluster", "")
+	rea.want(403, "GET", "/console/activity", "")
+	rea.want(403, "POST", "/console/locate", `{"key":"aw=="}`)
+	rea.want(403, "POST", "/console/downloads", `{}`)
+	rea.want(200, "POST", "/console/keys", `{}`)
+}
+
 func TestConsole_DownloadedBackupIsComplete(t *testing.T) {
 	b := startConsole(t, config.ConsoleWrite, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
 	b.run("SET k v")

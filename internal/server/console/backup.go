@@ -34,7 +34,7 @@ var (
 	errSending     = errors.New("this node is already sending a backup")
 	errUnavailable = errors.New("the cluster is unavailable, and a backup needs every partition")
 	errNotStarted  = errors.New("the browser did not start the download")
-	errCanceled    = errors.New("the download was canceled")
+	errCanceled    = errors.New("the download was canceled or lost its connection")
 	errNoDownload  = errors.New("the node does not know this download, perhaps because it has restarted")
 )
 

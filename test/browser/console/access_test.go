@@ -8,8 +8,8 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
-	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/certs/authority"
+	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/test/browser"
 )
@@ -54,6 +54,7 @@ func TestAccess_EveryPageWorksInEveryModeForEveryUser(t *testing.T) {
 		"ann": all,
 		"rea": all.with(content{
 			"cluster": {"standalone node"}, "activity": {"permission to run SLOWLOG GET", "Hot keys"},
+			"search": {"permission to run FT._LIST"},
 		}),
 		"shop": all.with(content{
 			"overview": {needsInfo}, "cluster": {needsInfo}, "activity": {needsInfo}, "clients": {needsInfo},

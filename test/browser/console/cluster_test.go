@@ -106,17 +106,17 @@ func TestCluster_SettingsKeepWhatWasTyped(t *testing.T) {
 		browser.Value[any](p, field(name)+`.select(), `+field(name)+`.focus()`)
 		p.Insert(text)
 	}
-	typeInto("history", "unfinished")
+	typeInto("replace-after", "unfinished")
 	typeInto("replicas", "2")
 	waitForRedraw(p)
 	p.Press("\r")
 	confirm(p, "Done")
-	p.Wait(field("replicas") + `.defaultValue === '2' && ` + field("history") + `.value === 'unfinished'`)
+	p.Wait(field("replicas") + `.defaultValue === '2' && ` + field("replace-after") + `.value === 'unfinished'`)
 	p.Screenshot("settings")
 
 	// The node rejects the other value, and the dialog says why.
 	p.ExpectError("status of 400")
-	typeInto("history", "soon")
+	typeInto("replace-after", "soon")
 	p.Press("\r")
 	p.Click("dialog[open] .main")
 	waitForText(p, "dialog[open] .bad", "soon")

@@ -16,7 +16,7 @@ const restoreCommands = (file) =>
   h(
     'pre',
     { class: 'restore' },
-    `mkdir backup && tar -xf ${file} -C backup\n`,
+    `mkdir backup && tar -xf ${file} -C backup &&\n`,
     'vega-client --addr HOST:PORT restore backup --into-other-cluster',
   );
 
