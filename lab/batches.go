@@ -40,10 +40,10 @@ import (
 // account is the state of an account, as seen by the leader of its partition.
 type account struct {
 	world.Account
-	leader   int    // node number, or 0 if there is no leader
-	locked   bool   // a transfer is prepared but not yet finished
-	log      []Cell // the coordinator's messages that the leader has applied
-	progress string // how far the transfer has progressed in this partition
+	leader  int    // node number, or 0 if there is no leader
+	locked  bool   // a transfer is prepared but not yet finished
+	log     []Cell // the coordinator's messages that the leader has applied
+	applied txn.ID // the latest transfer that has been committed in this partition
 }
 
 // The stages of a transfer in one partition. These strings also label the replies to FENCE. "never
@@ -136,7 +136,7 @@ func (t *narrator) narrateRequest(coordinator *nodeView, request txn.Message) {
 	const code = "coordinator.Coordinator.Commit"
 	switch m := request.(type) {
 	case *txn.Prepare:
-		t.transfer = m.ID
+		t.noteTransfer(m.ID)
 		if t.firstTime("prepare", m.ID) {
 			t.step("", code, "%s is the **coordinator**. It runs the transfer on copies of the accounts, "+
 				"and sends each partition its half in a **PREPARE** message.", coordinator)
@@ -149,6 +149,13 @@ func (t *narrator) narrateRequest(coordinator *nodeView, request txn.Message) {
 				"Both partitions have voted yes, so the transfer is **committed**. Node %d sends **FINISH** to both.",
 				coordinator.number)
 		}
+	}
+}
+
+// noteTransfer records the ID from a PREPARE, unless the message is a late one for an older transfer.
+func (t *narrator) noteTransfer(id txn.ID) {
+	if id.Compare(t.transfer) > 0 {
+		t.transfer = id
 	}
 }
 
@@ -185,8 +192,8 @@ func (t *narrator) replyLabel(e *world.Exchange) string {
 // narrateNewCoordinator narrates the start of recovery by n, the new leader of partition 0.
 func (t *narrator) narrateNewCoordinator(n *nodeView) {
 	t.step("good", "coordinator.Coordinator.Run",
-		"%s has won the election in partition 0, so it is the **new coordinator**. It sends **FENCE** to "+
-			"each partition to find out how far the transfer got.", n)
+		"%s has won the election in partition 0, so it is the **new coordinator**.%s", n,
+		when(!t.transfer.IsZero(), " It sends **FENCE** to each partition to find out how far the transfer got."))
 }
 
 // onParticipated updates an account after its leader, n, has applied a message from the
@@ -215,10 +222,10 @@ func (t *narrator) onParticipated(n *nodeView, e world.Participated) {
 func (t *narrator) narrateEffect(n *nodeView, a *account, message txn.Message, wasLocked bool) bool {
 	switch m := message.(type) {
 	case *txn.Prepare:
+		t.noteTransfer(m.ID)
 		if wasLocked || !a.locked {
 			return false
 		}
-		a.progress = transferPrepared
 		t.markAt(-.2, n.number, "locked", a.Key+" locked", false)
 		t.stepAt(-.2, "", applyCode,
 			"%s has PREPARE in its log. It **locks** %s and votes **yes**, but does not change "+
@@ -231,18 +238,22 @@ func (t *narrator) narrateEffect(n *nodeView, a *account, message txn.Message, w
 			t.stepAt(-.3, "odd", "coordinator.decide", "The new coordinator decides to **%s**.",
 				choose(m.Commit, "commit", "abort"))
 		}
-		a.progress = choose(m.Commit, transferApplied, transferUnseen)
+		if m.Commit {
+			a.applied = m.ID
+		}
 		t.markValue(n, "value", a.Key, a.Value, false)
 		t.stepAt(-.2, "", applyCode, "%s %s its half and releases the lock: **%s = %s**.",
 			n, choose(m.Commit, "applies", "drops"), escape(a.Key), a.Value)
 	case *txn.Fence:
-		if !t.firstTime("fence", m.Epoch, a.Key) {
+		// Only the FENCE of a successor concerns the transfer.
+		if t.transfer.IsZero() || m.Epoch <= t.transfer.Epoch || !t.firstTime("fence", m.Epoch, a.Key) {
 			return false
 		}
-		t.markAt(-.2, n.number, "asked", a.progress, false)
+		progress := choose(a.locked, transferPrepared, choose(a.applied == t.transfer, transferApplied, transferUnseen))
+		t.markAt(-.2, n.number, "asked", progress, false)
 		t.stepAt(-.2, "", applyCode, "%s will now reject the old coordinator. It reports the transfer's "+
 			"status for %s: **%s**.",
-			n, escape(a.Key), a.progress)
+			n, escape(a.Key), progress)
 	}
 	return true
 }

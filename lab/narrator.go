@@ -42,7 +42,7 @@ type narrator struct {
 	unsafeVoterChange  string          // describes a voter change that skipped the joint configuration
 
 	accounts []*account      // the scenario's accounts, if any
-	transfer txn.ID          // ID from the most recent PREPARE
+	transfer txn.ID          // the newest transfer, or zero if there has been none
 	narrated map[string]bool // see firstTime
 }
 
@@ -71,7 +71,7 @@ func newNarrator(o *plan, r *world.Result) *narrator {
 	if sc := r.Config.Scenario; sc != nil {
 		t.story.Nodes += sc.Spares
 		for _, a := range sc.Accounts {
-			t.accounts = append(t.accounts, &account{Account: a, progress: transferUnseen})
+			t.accounts = append(t.accounts, &account{Account: a})
 		}
 	}
 	t.scanEvents(r.Events)

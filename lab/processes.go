@@ -40,6 +40,12 @@ func (t *narrator) onProcess(n *nodeView, up bool) {
 		n.role = "down"
 		n.value = ""
 		n.change = world.Applied{}
+		for _, a := range t.accounts {
+			// A node that restarts applies its log again, which must not be narrated as a transfer.
+			if a.leader == n.number {
+				a.leader = 0
+			}
+		}
 		if t.accounts != nil {
 			t.endLinkFaults(n)
 		}

@@ -44,12 +44,19 @@ func randomOrder(seed uint64) *lab.Order {
 		Scenario: &world.Scenario{NoRetry: rng.IntN(4) == 0},
 	}
 	node := func() string { return fmt.Sprint(1 + rng.IntN(o.Nodes)) }
+	if o.Nodes == 3 && rng.IntN(5) == 0 {
+		o.Brief = true
+		o.Scenario.Accounts = []world.Account{{Key: "savings", Value: "100"}, {Key: "checking", Value: "0"}}
+	}
 	keys := []string{quoted(), "k"}
 	for range 3 + rng.IntN(10) {
 		key := pick(keys[0], keys[0], keys[1])
 		operation := pick("get "+key, "get "+key+" "+pick("local", "session", "lease", "bounded age=200"),
 			"put "+key+" "+quoted(), "put "+key+" "+quoted(), "swap "+key+" "+quoted(),
 			"incr "+key, pick("delete "+key, "lock "+pick(key, "lock")+" ttl=500"))
+		if o.Scenario.Accounts != nil {
+			operation = pick("transfer 30", "balances")
+		}
 		options := pick("", " @"+node()) + pick("", "", "", " x3", " x5/20", " x4/300")
 		o.Script += fmt.Sprintln(pick("Ana", "Ben", "Émile"), 100*rng.IntN(25), operation+options)
 	}

@@ -179,17 +179,12 @@ var settings = map[int]func(c cell){
 	13: func(c cell) {
 		story := c.Events.Between(0, end)
 		lost := labtest.All(story, 1, func(e labtest.Exchange) bool { return e.To == 3 && e.Arrived == 0 })[0]
-		c.expect("the lost message is a FINISH", lost.What.Request.Commit != nil, c.col == 0)
-		decisions := labtest.All(story, anywhere, func(e labtest.Exchange) bool {
-			return e.Answer == nil && e.Request.Commit != nil && e.Request.Epoch > e.Request.ID.Epoch
-		})
-		// A successor sends no message to a partition that it leads itself. Its decision then shows only
-		// in the balance of that partition.
-		commits := c.lastReturn(lincheck.Do).What.Got == []string{"70 + 30", "70 + 0"}[c.col]
+		c.expect("the lost message is a FINISH", lost.What.Request.Kind() == "FINISH", c.col == 0)
+		decisions := labtest.All(story, anywhere, func(e labtest.Participated) bool { return e.Message.IsRecovery() })
+		c.expect("the successor decides", len(decisions) > 0, true)
 		for _, d := range decisions {
-			c.expect("the FINISH of the successor commits", *d.What.Request.Commit, commits)
+			c.expect("the successor commits", d.What.Message.Commits(), []bool{c.col == 0, false, true}[c.row])
 		}
-		c.expect("the successor commits", commits, []bool{c.col == 0, false, true}[c.row])
 	},
 	14: func(c cell) {
 		c.expect("slow disks", len(c.Events.Faults()), []int{1, 3}[c.col])

@@ -15,9 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// rules covers every phrase of the narrator, except for those about transactions and placement. The
-// first rule whose pattern matches a phrase applies.
-var rules = slices.Concat(faultRules, attemptRules, resultRules, logRules, electionRules, processRules)
+// rules covers every phrase of the narrator, except for those about placement. The first rule
+// whose pattern matches a phrase applies.
+var rules = slices.Concat(faultRules, attemptRules, resultRules, logRules, electionRules, processRules,
+	transactionRules)
 
 // StoppingFaults are the faults that keep a node from running.
 var StoppingFaults = []string{"power", "kill", "flip", "pause"}

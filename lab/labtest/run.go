@@ -12,7 +12,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/lab"
 	"github.com/prakashpandey/vegadb/sim/world"
 )
@@ -39,20 +38,12 @@ type Event[T any] struct {
 // Anywhere matches every Event.Place.
 const Anywhere = -1
 
-// Exchange is a world.Exchange in a form that JSON can decode. Commit is set only for a FINISH.
-type Exchange struct {
-	world.Message
-	Request struct {
-		ID     txn.ID
-		Epoch  uint64
-		Commit *bool
-	}
-	Answer *struct{}
-}
-
 // eventTypes maps the type names that the runner prints to the types that tests use.
 var eventTypes = func() map[string]reflect.Type {
-	types := map[string]reflect.Type{"*world.Exchange": reflect.TypeFor[Exchange]()}
+	types := map[string]reflect.Type{
+		"*world.Exchange":    reflect.TypeFor[Exchange](),
+		"world.Participated": reflect.TypeFor[Participated](),
+	}
 	for _, e := range []any{
 		world.Phase(""), world.Fault{}, world.Process{}, world.Ready{}, world.Fatal{}, world.Halted{},
 		world.HeldBack{}, world.Snapshot{}, world.Replica{}, world.Appended{}, world.Applied{}, world.Members{},
@@ -142,12 +133,14 @@ func Last[T any](events Events, place int, conditions ...func(T) bool) (last Eve
 
 // Replica returns the state of a node's replica of partition 0 after the events. It is the zero
 // value if the node is down.
-func (all Events) Replica(node int) world.Replica {
+func (all Events) Replica(node int) world.Replica { return all.replicaOf(0, node) }
+
+func (all Events) replicaOf(partition, node int) world.Replica {
 	for _, e := range slices.Backward(all) {
 		if _, restarted := e.What.(world.Process); restarted && e.Place == node {
 			break
 		}
-		if r, isReplica := e.What.(world.Replica); isReplica && e.Place == node && r.Group == 1 {
+		if r, isReplica := e.What.(world.Replica); isReplica && e.Place == node && int(r.Group) == partition+1 {
 			return r
 		}
 	}

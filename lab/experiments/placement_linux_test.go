@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/lab"
 )
 
-// This file checks the sentences about transactions and placement; package labtest checks all others.
+// This file checks the sentences about placement; package labtest checks all others.
 // Each sentence is matched against the patterns in sentenceChecks, and the associated function then
 // looks for evidence in the run's diagram, using the queries in run_test.go.
 
@@ -26,10 +26,8 @@ type sentence struct {
 }
 
 // who returns the lane of the node or person named by the given capture group.
-func (s sentence) who(group int) int     { return s.lane(s.groups[group]) }
-func (s sentence) now() period           { return around(s.at) }
-func (s sentence) node() lab.State       { return s.card(s.who(1), s.at) }
-func (s sentence) nodeBefore() lab.State { return s.card(s.who(1), s.at-2*instant) }
+func (s sentence) who(group int) int { return s.lane(s.groups[group]) }
+func (s sentence) now() period       { return around(s.at) }
 
 // noCheck accepts a purely explanatory sentence, which asserts nothing about the run.
 func noCheck(sentence) bool { return true }
@@ -38,52 +36,6 @@ func noCheck(sentence) bool { return true }
 // function that checks the sentence against the run. A pattern must match a whole sentence, with
 // Markdown removed.
 var sentenceChecks = map[string]func(s sentence) bool{
-	// Transactions.
-	`Node (\d) is the coordinator`: func(s sentence) bool { return s.node().About == "coordinator" },
-	`It runs the transfer on copies .*, and sends each partition its half in a PREPARE message`: func(s sentence) bool {
-		return s.sent(1, 2, "PREPARE", s.now()) && s.sent(1, 3, "PREPARE", s.now())
-	},
-	`The (PREPARE|FINISH) for node (\d) is lost`: func(s sentence) bool {
-		return s.lost(1, s.who(2), s.groups[1], s.now())
-	},
-	`Node (\d) has PREPARE in its log`: func(s sentence) bool {
-		return s.hasEntry(s.who(1), "PREPARE", s.at)
-	},
-	`It locks (\w+) and votes yes, but does not change the balance yet`: func(s sentence) bool {
-		node := accountNode[s.groups[1]]
-		return s.locked(node, s.at) && s.card(node, s.at).Value == s.card(node, 0).Value && s.sent(node, 1, "yes", s.now())
-	},
-	`Both partitions have voted yes, so the transfer is committed`: func(s sentence) bool { return bothVoted(s.run) },
-	`Node (\d) sends FINISH to both`: func(s sentence) bool {
-		return s.sent(s.who(1), 2, "FINISH", s.now()) && s.sent(s.who(1), 3, "FINISH", s.now())
-	},
-	`Node (\d) (applies|drops) its half and releases the lock: (\w+) = (\d+)`: func(s sentence) bool {
-		changed := s.node().Value != s.nodeBefore().Value
-		return s.who(1) == accountNode[s.groups[3]] && s.node().Value == s.groups[4] &&
-			changed == (s.groups[2] == "applies") && !s.locked(s.who(1), s.at)
-	},
-	`Node (\d) has won the election in partition 0, so it is the new coordinator`: func(s sentence) bool {
-		return s.marked(s.who(1), "leads", s.now()) && strings.HasPrefix(s.node().About, "coordinator")
-	},
-	`It sends FENCE to each partition to find out how far the transfer got`: func(s sentence) bool {
-		return len(s.marks(anyone, "asked", since(s.at))) == 2 && s.sent(s.leader(s.at), anyone, "FENCE", since(s.at))
-	},
-	`Node (\d) will now reject the old coordinator`: func(s sentence) bool {
-		return s.hasEntry(s.who(1), "FENCE", s.at)
-	},
-	`It reports the transfer's status for (\w+): (.*)`: func(s sentence) bool {
-		node := accountNode[s.groups[1]]
-		coordinator := s.leader(s.at)
-		changed := s.card(node, s.at).Value != s.card(node, 0).Value
-		return s.groups[2] == choose(s.locked(node, s.at), "prepared", choose(changed, "applied", "never seen")) &&
-			(node == coordinator || s.sent(node, coordinator, s.groups[2], s.now()))
-	},
-	`The new coordinator decides to (commit|abort)`: func(s sentence) bool {
-		node := s.marks(anyone, "value", s.now())[0].Place
-		return (s.card(node, s.at).Value != s.card(node, 0).Value) == (s.groups[1] == "commit")
-	},
-
-	// Placement.
 	`A hash maps each key to one of (\d+) partitions`: func(s sentence) bool {
 		return len(s.Ring.Owners) == number(s.groups[1])
 	},
@@ -123,9 +75,6 @@ var sentenceChecks = map[string]func(s sentence) bool{
 	// These sentences only elaborate on a sentence that is checked above.
 	`VegaDB starts with a ring .*|With one more node in the rotation, .*`: noCheck,
 }
-
-// accountNode maps each account to the node that leads its partition.
-var accountNode = map[string]int{"savings": 2, "checking": 3}
 
 // clockwise returns the node that owns the first point after the partition on the ring. It
 // considers only the nodes numbered 1 through nodes.
