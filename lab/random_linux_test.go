@@ -30,12 +30,14 @@ var hostileTexts = []string{
 	"@2", "x5", "7", "9223372036854775807", "żółć ♥", strings.Repeat("long ", 9) + "1", strings.Repeat("long ", 9) + "2",
 }
 
+func quote(text string) string { return `"` + strings.ReplaceAll(text, `"`, `""`) + `"` }
+
 // randomOrder returns a run that a user could enter in free play. Its times are multiples of 100 ms
 // and most of its faults hit the same node, so that faults often coincide or overlap.
 func randomOrder(seed uint64) *lab.Order {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	pick := func(choices ...string) string { return choices[rng.IntN(len(choices))] }
-	quoted := func() string { return `"` + strings.ReplaceAll(pick(hostileTexts...), `"`, `""`) + `"` }
+	quoted := func() string { return quote(pick(hostileTexts...)) }
 	o := &lab.Order{
 		Seed:     seed,
 		Nodes:    []int{1, 3, 3, 3, 5}[rng.IntN(5)],
@@ -109,6 +111,21 @@ func TestStory_RandomScriptsAgreeWithTheirEvents(t *testing.T) {
 			}
 			checkRun(t, r)
 		})
+	}
+}
+
+func TestStory_EveryHostileValueIsReadBack(t *testing.T) {
+	o := &lab.Order{Seed: 7, Nodes: 3, Scenario: &world.Scenario{}}
+	for i, text := range hostileTexts {
+		o.Script += fmt.Sprintf("Ana %d put k %s\nBen %d get k\n", 20*i, quote(text), 20*i+10)
+	}
+	r := simulator.Observe(t, o)
+	checkRun(t, r)
+	for i, text := range hostileTexts {
+		got := r.Story.Answers[2*i+1]
+		if got.Result != lab.Value || got.Old || got.Foreign || !strings.HasPrefix(text, strings.TrimSuffix(got.Value, "…")) {
+			t.Errorf("reading %q gives %+v, want that value", text, got)
+		}
 	}
 }
 
