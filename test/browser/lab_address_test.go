@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp/kb"
 
@@ -138,6 +139,10 @@ func TestLab_FailureLinkOpensTheFailingRun(t *testing.T) {
 	} {
 		_, order, _ := strings.Cut(world.Link(flags), "#")
 		p := Open(t, laboratory+"#"+order)
+		// These runs can take longer than Wait allows. The page itself limits their duration.
+		for !Value[bool](p, "!!window.lab?.shows || !!document.querySelector('[role=alert], .error')") {
+			time.Sleep(time.Second)
+		}
 		checkSameOutsideBrowser(t, &lab.Order{Flags: flags}, awaitRun(p).Hash)
 	}
 }

@@ -7,7 +7,8 @@ import { reportProgress, retryable } from './loading.js';
 // A download fails if it stalls for this long. There is no limit before its first byte, because
 // lab/serve does not respond until it has built the simulator.
 const stallLimitMs = 30_000;
-const runLimitMs = 120_000;
+// A seed from the test suite can need minutes on a slow computer, so this limit is generous.
+const runLimitMinutes = 10;
 // A run that the user has left may take this much longer, and then makes way for the next one.
 const abandonedLimitMs = 2000;
 
@@ -67,8 +68,8 @@ async function execute(simulator, order, signal) {
   let onAbort;
   try {
     return await new Promise((resolve, reject) => {
-      const tooLong = Error(`The run was stopped after ${runLimitMs / 1000} s. Try a shorter one.`);
-      timers.push(setTimeout(reject, runLimitMs, tooLong));
+      const tooLong = Error(`The run was stopped after ${runLimitMinutes} minutes.`);
+      timers.push(setTimeout(reject, runLimitMinutes * 60_000, tooLong));
       onAbort = () => timers.push(setTimeout(reject, abandonedLimitMs, signal.reason));
       signal.addEventListener('abort', onAbort);
       worker ??= new Worker('worker.js', { type: 'module' });

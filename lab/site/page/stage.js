@@ -67,8 +67,14 @@ function say(html) {
 // Runs a simulation. While it takes longer than 300 ms, the caption says what it is waiting for.
 async function simulate(order, signal) {
   let previous;
+  let since;
   const progress = setInterval(() => {
-    const text = isLoaded() ? 'Simulating…' : 'This run will start when the simulator has loaded.';
+    let text = 'This run will start when the simulator has loaded.';
+    if (isLoaded()) {
+      since ??= performance.now();
+      const isLong = performance.now() - since > 10_000;
+      text = isLong ? 'Simulating… A long run can take a few minutes.' : 'Simulating…';
+    }
     if (text !== previous && !signal.aborted) say(text + progressBar());
     previous = text;
   }, 300);
