@@ -235,7 +235,7 @@ func TestConsole_RejectsCrossSiteRequests(t *testing.T) {
 	b.want(403, "POST", "/console/admin", `{"op":"pause"}`, "Origin", "null")
 	// A cross-site HTML form can send text/plain or a GET request, so neither may run a command.
 	b.want(415, "POST", "/console/command", set, "Content-Type", "text/plain")
-	b.want(404, "GET", "/console/command", "")
+	b.want(405, "GET", "/console/command", "")
 	if got := b.run("GET k"); got != "(nil)" {
 		t.Errorf("GET k = %s after the rejected requests, want (nil)", got)
 	}

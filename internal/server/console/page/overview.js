@@ -291,7 +291,7 @@ export function show() {
       {
         cards: true,
         widths: [28, 15, 14, 14, 16, 13],
-        empty: 'No commands have been called since startup.',
+        empty: 'No commands have been counted yet.',
       },
     ),
   );
@@ -301,13 +301,8 @@ function drawSummary(nodes) {
   const { text, tone, reasons } = health();
   const { cluster, live } = state;
   const failed = errorCount(minutes);
-  const sum = (value) =>
-    total(
-      nodes
-        .map((node) => latestSample(node.id))
-        .filter(Boolean)
-        .map(value),
-    );
+  const samples = nodes.map((node) => latestSample(node.id)).filter(Boolean);
+  const sum = (value, format) => (samples.length ? format(total(samples.map(value))) : '–');
   const operations = (s) => total(Object.values(s.operations));
   const keys =
     !cluster || cluster.verdict === 'unavailable'
@@ -345,10 +340,13 @@ function drawSummary(nodes) {
     h(
       'ul',
       { class: 'figures' },
-      statistic(rate(sum(operations)), 'operations/s'),
+      statistic(sum(operations, rate), 'operations/s'),
       statistic(count(failed), `errors in ${minutes} min`, failed > 0 && 'bad'),
       statistic(keys, 'keys'),
-      statistic(bytes(sum((s) => s.memory)), nodes.length > 1 ? 'in all replicas' : 'memory'),
+      statistic(
+        sum((s) => s.memory, bytes),
+        nodes.length > 1 ? 'in all replicas' : 'memory',
+      ),
     ),
     table(
       ['node', 'state', '#operations/s', '#memory', '#CPU', '#free disk'],
