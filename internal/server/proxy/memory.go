@@ -62,13 +62,9 @@ func (f *call) ReserveReply(size int) bool {
 	}
 	lease := f.lease()
 	missing := max(size-lease.Used(), 0)
-	mayDiscard := f.MayDiscard(size)
-	share := f.ReplyShare()
-	// The node has already applied the share to a call that is declared read-only.
-	exceedsShare := mayDiscard && !f.ReadOnly && share > 0 && size > share
 	switch {
-	case !exceedsShare && lease.TryGrow(missing):
-	case mayDiscard:
+	case !f.MustDiscard(size) && lease.TryGrow(missing):
+	case f.MayDiscard(size):
 		f.needed = size
 		return false
 	default:

@@ -3,7 +3,6 @@ package pipeline
 import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
-	"github.com/prakashpandey/vegadb/internal/request/forward"
 )
 
 // This file bounds the memory that a connection's requests and replies can use.
@@ -129,10 +128,10 @@ func (p *Pipeline) widenForReads(c *Call) {
 	}
 }
 
-// ReplyShare returns the size above which the reply to a call that only reads has to wait, or 0 if
-// it may have any size. The limit is lifted when it is a single request's turn, but never for a bundle.
-func (c *Call) ReplyShare() int {
-	if c.allowance.hasTurn && c.Form != forward.Bundle {
+// replyShare returns the size above which the reply to a call that only reads has to wait, or 0 if
+// it may have any size. The limit is lifted on the call's turn, unless the call can be split instead.
+func (c *Call) replyShare() int {
+	if c.allowance.hasTurn && !c.maySplit() {
 		return 0
 	}
 	return c.allowance.share * len(c.Members)
@@ -142,7 +141,7 @@ func (c *Call) ReplyShare() int {
 func (p *Pipeline) setReplyLimit(c *Call) {
 	const maxLimit = 1 << 30
 	if c.ReadOnly {
-		c.ReplyLimit = min(c.ReplyShare(), maxLimit)
+		c.ReplyLimit = min(c.replyShare(), maxLimit)
 	} else {
 		c.ReplyLimit = min(p.leaseOf(c), maxLimit)
 	}

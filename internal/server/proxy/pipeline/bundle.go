@@ -168,6 +168,10 @@ func (p *Pipeline) extendRoute(c *Call, in *Arrival) {
 	}
 }
 
+// maySplit reports whether c is a bundle that can be replaced by its members. A bundle that is in
+// doubt cannot, even if it only reads, because it must keep its idempotency key.
+func (c *Call) maySplit() bool { return c.Form == forward.Bundle && !c.attempts.isInDoubt }
+
 // isRejectedBundle reports whether c is a bundle that has failed in such a way that its members might
 // succeed individually. None of its writes has been executed then. This happens, for example, if
 // memory is full but one of the commands is a DEL, or if the partition has been split.

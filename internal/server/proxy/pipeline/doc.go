@@ -47,7 +47,8 @@
 //   - A first attempt reserves nothing. Its lease is a small share of the free memory, and at least
 //     16 KiB, so a small reply needs neither a lock nor another round trip.
 //   - After either kind of rejection, the call waits for its turn, and then reserves the reported
-//     size in the server's queue for memory. It holds nothing while it waits.
+//     size in the server's queue for memory. It holds nothing while it waits. A call whose reply
+//     never fits fails after maxShortages attempts.
 //   - The call stays at the head of its queue, and the rest of its stream fails for lack of a
 //     predecessor. The connection admits no further request. If the call is a write, no later one has
 //     gone to another queue (guarantee 5). A read is not ordered with respect to other partitions.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/request/forward"
 )
@@ -21,6 +22,8 @@ import (
 type memoryState struct {
 	// need is the number of bytes to reserve before each attempt. It is 0 until a reply has not fit.
 	need int
+	// shortages counts the attempts whose replies have not fit.
+	shortages int
 	// isReserved is set from the end of AwaitMemory until the end of the next attempt.
 	isReserved bool
 	since      time.Time     // when the current wait began
@@ -30,6 +33,15 @@ type memoryState struct {
 // inDoubtPoll is how long a write that is in doubt waits for memory before it makes another attempt.
 // An earlier attempt may still take effect, and its reply is stored for only a few seconds.
 const inDoubtPoll = time.Second
+
+// maxShortages ends a call whose reply never fits, for example because it grows between attempts. If
+// the memory is granted at once, no time limit would. It is well above the number of attempts that a
+// write in doubt makes during its wait.
+const maxShortages = 4 * int(budget.MaxWait/inDoubtPoll)
+
+// errReplyNeverFits is the reply after maxShortages attempts. It must not be modified.
+var errReplyNeverFits = wire.NewError(wire.Busy,
+	"the request was not executed because its reply kept exceeding the memory reserved for it; try again")
 
 // MayDiscard reports whether the driver may discard a reply of the given size, because the call can
 // be repeated. The driver then reports forward.Shortage as the result.
@@ -43,6 +55,14 @@ func (c *Call) MayDiscard(bytes int) bool {
 		return bytes > request.MaxStreamedReplyBytes && !c.WantsUsedKeys && !c.WantsScriptCalls
 	}
 	return true
+}
+
+// MustDiscard reports whether the driver must discard a reply of the given size even if it has the
+// memory, because the reply exceeds the call's share of the connection's budget. The node has already
+// applied that share to a call that is declared read-only.
+func (c *Call) MustDiscard(bytes int) bool {
+	share := c.replyShare()
+	return !c.ReadOnly && share > 0 && bytes > share && c.MayDiscard(bytes)
 }
 
 // mayWrite reports whether the call may modify data. A read that has been split from a bundle does
@@ -78,6 +98,11 @@ func (p *Pipeline) leaseOf(c *Call) int {
 
 // recordShortage handles a result with NeededBytes, and arranges the next attempt.
 func (p *Pipeline) recordShortage(c *Call) {
+	c.memory.shortages++
+	if c.memory.shortages >= maxShortages {
+		p.fail(c, errReplyNeverFits)
+		return
+	}
 	c.memory.need = c.Result.NeededBytes
 	p.order.hasRejection = true
 	if c.allowance.share > 0 && !c.allowance.hasTurn && !c.MayHaveWritten() {
@@ -140,8 +165,5 @@ func (p *Pipeline) recordWait(c *Call, waited time.Duration) (hasTimeLeft bool) 
 	return hasTimeLeft
 }
 
-// isShortage reports whether the call has to be sent again once there is memory for its reply. A
-// bundle is split instead, unless it is in doubt.
-func (c *Call) isShortage() bool {
-	return c.Result.NeededBytes > 0 && (c.Form != forward.Bundle || c.attempts.isInDoubt)
-}
+// isShortage reports whether the call has to be sent again once there is memory for its reply.
+func (c *Call) isShortage() bool { return c.Result.NeededBytes > 0 && !c.maySplit() }

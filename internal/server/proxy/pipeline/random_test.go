@@ -245,6 +245,11 @@ func (s *simulation) transmit(a *attempt) {
 	size := len(result.Reply)
 	mayOverdraw := s.hasOldNodes || c.MayHaveWritten()
 	switch {
+	case c.MustDiscard(size) && size <= c.Need:
+		s.t.Fatalf("the reply to %s is discarded although memory was reserved for it", describe(a.members[0]))
+	case c.MustDiscard(size):
+		result = forward.Shortage(size)
+		observed = nil
 	case size < largeReply, size <= max(c.Need, c.ReplyLimit, s.spareBytes):
 	case c.MayDiscard(size):
 		result = forward.Shortage(size)
