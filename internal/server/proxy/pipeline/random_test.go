@@ -80,7 +80,8 @@ type storedReply struct {
 	asJob    bool
 }
 
-const largeReply = 300 << 10
+// A node lets a bundle with a key return a medium reply, but not a large one.
+const mediumReply, largeReply = 200 << 10, 300 << 10
 
 // templates holds the requests of the random pipelines. K and L are keys, and N is the request's number.
 var templates = []string{
@@ -114,7 +115,12 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 	for n := range 1 + s.random.IntN(pick(s.random, 20, 150, 400)) {
 		fill := strings.NewReplacer(" K", " "+pick(s.random, keys...), " L", " "+pick(s.random, keys...),
 			" N", " "+strconv.Itoa(n+1))
-		s.all = append(s.all, s.add(fill.Replace(pick(s.random, kinds...))))
+		text := fill.Replace(pick(s.random, kinds...))
+		// A longer reply among short ones exceeds the share that its call was given.
+		if strings.HasPrefix(text, "EVAL_RO") && s.random.IntN(8) == 0 {
+			text += " medium"
+		}
+		s.all = append(s.all, s.add(text))
 	}
 	return s
 }
@@ -383,6 +389,8 @@ func (s *simulation) replyBytes(a *attempt) (size int) {
 		size += 5
 		if strings.Contains(r.text, " 0 -1") || strings.Contains(r.text, " large") {
 			size += largeReply - 5
+		} else if strings.HasSuffix(r.text, " medium") {
+			size += mediumReply - 5
 		}
 	}
 	return size
