@@ -198,6 +198,9 @@ func TestConsole_CommandsAreLimitedByUserPermissionsAndTheConsoleSetting(t *test
 		{config.ConsoleRead, "rea", `GET "k`, "(error) ERR Protocol error: unbalanced quotes"},
 		{config.ConsoleRead, "rea", "NONSENSE", "(error) ERR unknown command"},
 		{config.ConsoleRead, "rea", "HELLO 3", " 1) \"server\""},
+		{config.ConsoleRead, "ann", "INFO server", "# Server\nredis_version"},
+		{config.ConsoleRead, "ann", `ECHO "a\r\nb"`, `"a\r\nb"`},
+		{config.ConsoleRead, "ann", `EVAL_RO "return ARGV[1]" 0 "a\r\nb"`, `"a\r\nb"`},
 		// "*3" is the header of a RESP array whose elements never arrive.
 		{config.ConsoleRead, "rea", "*3", "(error) the command is incomplete"},
 		{config.ConsoleNone, "ann", "GET k", "(error) the console is configured to show statistics only"},

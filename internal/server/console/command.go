@@ -94,6 +94,12 @@ func (r *commandRequest) parse() ([][]byte, error) {
 	return args, err
 }
 
+// mayReturnData reports whether a command's reply may contain a user's bytes. Besides the commands
+// with keys, that includes RANDOMKEY, ECHO and scripts.
+func mayReturnData(spec *command.Spec) bool {
+	return spec.Keyed() || slices.ContainsFunc([]string{"read", "connection", "scripting"}, spec.InCategory)
+}
+
 // commandReply is the reply to /console/command.
 type commandReply struct {
 	Text   string `json:"text"`
@@ -116,8 +122,8 @@ func (c *Console) command(w http.ResponseWriter, r *http.Request) {
 	}
 	c.respondWith(w, r, request.Database, func(cn *connection) (any, error) {
 		result, err := cn.do(args...)
-		if spec, _ := c.opts.Commands.Resolve(args); spec.Name == "info" {
-			// INFO and CLUSTER INFO end their lines with CRLF. In any other reply, a CR is data.
+		if spec, _ := c.opts.Commands.Resolve(args); !mayReturnData(spec) {
+			// Reports such as INFO end their lines with CRLF. In a user's data, a CR must stay visible.
 			result.Bulk = bytes.ReplaceAll(result.Bulk, []byte("\r\n"), []byte("\n"))
 		}
 		// Kind is the RESP type byte, and '-' marks an error.
