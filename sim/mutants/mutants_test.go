@@ -85,9 +85,9 @@ func TestSwitches_ExistOnlyForTheLaboratory(t *testing.T) {
 	all := load(t)
 	for _, bug := range mutant.All() {
 		name := bug.String()
-		// The laboratory uses a switch if an experiment assigns it to o.Bug or if free.js lists it.
+		// The laboratory uses a switch if an experiment assigns it to o.Bug or if form.js lists it.
 		inExperiment := anyFileMatches(t, "lab/experiments/*.go", `o\.Bug = .*"`+name+`"`)
-		if !inExperiment && !anyFileMatches(t, "lab/site/page/free.js", "'"+name+"':") {
+		if !inExperiment && !anyFileMatches(t, "lab/site/page/form.js", "'"+name+"':") {
 			t.Errorf("the laboratory does not use the switch %s; replace the switch with a patch in %s", name, Dir)
 		}
 		if !slices.ContainsFunc(all, func(m *Mutant) bool { return m.Name == name }) {
