@@ -48,6 +48,7 @@ const allCaptions = `Array.from({length: Number(slider.max) + 1}, (_, i) => {
 }).join('\n')`
 
 // The first run of each experiment can be reached in five ways, and all must show the same run.
+// If only the recording differs, it is out of date. `go -C test/browser run ./learn` replaces it.
 func TestLab_RecordingSimulatorAndLinkGiveTheSameRun(t *testing.T) {
 	offline := Open(t, withoutSimulator(t))
 	live := Open(t, laboratory)

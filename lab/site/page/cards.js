@@ -57,7 +57,8 @@ function nodeCard(state, showTerms) {
     : '';
   const cells = snapshot + (state.log ?? []).map(logEntry).join('');
   const isRunning = !['down', 'spare'].includes(state.role);
-  const term = showTerms && isRunning && state.role !== 'member' && `<span>term ${state.term}</span>`;
+  const term =
+    showTerms && isRunning && state.role !== 'member' && `<span>term ${state.term}</span>`;
   const about = state.about
     ? escape(state.about)
     : [roles[state.role], term].filter(Boolean).join(' <span>·</span> ');

@@ -30,7 +30,9 @@ async function orderAt(path) {
   const faults = found?.scenario?.faults ?? [];
   const hasRun = typeof (found?.flags ?? found?.script) === 'string';
   if (!hasRun || !Array.isArray(faults) || faults.includes(null)) {
-    throw Error('This link does not contain a run. It may be incomplete, or from an older version.');
+    throw Error(
+      'This link does not contain a run. It may be incomplete, or from an older version.',
+    );
   }
   return found;
 }
@@ -149,7 +151,8 @@ function showVerdict(story) {
   const { legal } = story.verdict;
   stage.keepInView(() => {
     $('verdict').className = legal ? 'good' : 'bad';
-    $('verdict').innerHTML = `<h2>${legal ? 'All guarantees held.' : 'A guarantee was violated.'}</h2>
+    $('verdict').innerHTML =
+      `<h2>${legal ? 'All guarantees held.' : 'A guarantee was violated.'}</h2>
       ${checker(story)}
       <p class="judge">This run had ${story.events.toLocaleString('en')} events, and its link
         always replays the same events. Run hash: <code>${escape(story.hash)}</code></p>`;

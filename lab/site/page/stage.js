@@ -127,7 +127,7 @@ export async function show(options, signal) {
   }
   if ('done' in params) finish();
   if (isRestored) {
-    goToStep((parseInt(params.step) || 1) - 1, true);
+    goToStep((parseInt(params.step, 10) || 1) - 1, true);
   } else if (reducedMotion) {
     goToStep(Infinity);
   } else {
