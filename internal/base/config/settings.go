@@ -510,8 +510,8 @@ func limitSettings(c *Server) []*Setting {
 			Name: "buffer-limit", Example: "2GiB", Runtime: true,
 			Help: "Total memory for the requests, replies and scripts of all connections",
 			Detail: "It must be at least `output-limit` and at least four times `max-value-bytes`. When " +
-				"this memory is exhausted, requests with large replies [wait](sizing.md#memory-for-clients) and " +
-				"commands with large arguments fail, while small requests are still served.",
+				"this memory is exhausted, most large requests [wait for their turn](sizing.md#memory-for-clients), " +
+				"while small requests are still served.",
 			value: sizeValue(&c.BufferLimit, 1<<20, maxSize),
 		},
 		{
