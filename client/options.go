@@ -49,7 +49,9 @@ type Options struct {
 	//
 	// A call's timeout restarts whenever the server replies to an earlier call on the same
 	// connection that is also subject to Timeout. A call therefore does not time out merely because
-	// it is waiting in a queue that is making progress.
+	// it is waiting in a queue that is making progress. Likewise, a write that the server
+	// rejects as busy is retried for up to 30 seconds longer while other writes on its connection
+	// keep receiving replies of more than 256 KiB.
 	Timeout time.Duration
 
 	// DialTimeout is the time limit for establishing a connection, including the handshake. The

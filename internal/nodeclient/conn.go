@@ -67,6 +67,7 @@ type Conn struct {
 	// last tick of the sweeper, the goroutine that enforces timeouts. Calls queued behind that
 	// position are making progress, so the sweeper restarts their timeouts.
 	oldestReplied uint64
+	bulkyReplyAt  time.Time // when a write last received a reply of more than bulkyReplyBytes
 
 	writerIdle       bool          // the writer is waiting on wake
 	wake             chan struct{} // capacity 1

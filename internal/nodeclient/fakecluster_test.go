@@ -317,6 +317,10 @@ func (fc *fakeCluster) check(r *wire.Request) {
 	}
 	fc.mu.Lock()
 	defer fc.mu.Unlock()
+	if r.Op == wire.OpPing { // it only acknowledges
+		fc.acked[r.Session] = max(fc.acked[r.Session], r.Acknowledged)
+		return
+	}
 	if r.Sequence <= fc.acked[r.Session] {
 		fc.t.Errorf("got a write with sequence number %d, want one above the acknowledged %d",
 			r.Sequence, fc.acked[r.Session])

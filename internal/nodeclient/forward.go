@@ -96,9 +96,9 @@ func (cl *Call) copyReply(reply *wire.Response) {
 	}
 }
 
-// ForwardToAll sends the operation and body of req to every node that is not known to be down. It
-// returns the bodies of the successful replies that arrive before the context's deadline, or within
-// one second if the context has no deadline. It returns an error only if no node replies
+// ForwardToAll sends the operation, body and acknowledgment of req to every node that is not known to
+// be down. It returns the bodies of the successful replies that arrive before the context's deadline,
+// or within one second if the context has no deadline. It returns an error only if no node replies
 // successfully.
 func (c *Client) ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error) {
 	if _, hasDeadline := ctx.Deadline(); !hasDeadline {
@@ -107,6 +107,11 @@ func (c *Client) ForwardToAll(ctx context.Context, req *wire.Request) (replies [
 		defer cancel()
 	}
 	calls := c.CallsToAll(ctx, req.Op, req.OpFlags, req.Body)
+	if req.Flags&wire.FlagSession != 0 {
+		for _, cl := range calls {
+			cl.setAcknowledgment(req.Session, req.Acknowledged)
+		}
+	}
 	errs := c.DoAll(ctx, calls)
 	for i, cl := range calls {
 		if errs[i] == nil {

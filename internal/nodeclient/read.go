@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -296,6 +297,10 @@ func (r *reader) claim(frame []byte) (*Call, error) {
 			// reply_budget.go). Wake the write that has waited longest for that space. Otherwise,
 			// the goroutine that receives this reply would use it up again with its next write.
 			timeutil.Signal(cn.replyBudgetFreed)
+		}
+		if len(frame) > bulkyReplyBytes {
+			cn.bulkyReplyAt = time.Now()
+			go cn.acknowledge(s.ID, s.Acked())
 		}
 	}
 	return cl, nil

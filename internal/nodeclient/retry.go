@@ -29,6 +29,9 @@ func (c *Client) worthRetrying(cl *Call) bool {
 // retry retries a call whose first attempt has failed, until the call succeeds, fails permanently
 // or reaches its deadline.
 func (c *Client) retry(ctx context.Context, cl *Call, deadline time.Time) error {
+	if done, err := c.retryInTurn(ctx, cl); done {
+		return err
+	}
 	hasDeadline := !deadline.IsZero()
 	withoutGrace := cmp.Or(cl.withoutGrace, ctx)
 	if !hasDeadline && cl.mayExpire {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	. "github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
@@ -227,6 +228,33 @@ func TestSession_ARetryWithoutReplyBudgetAcknowledgesAllEarlierWrites(t *testing
 			t.Errorf("the client made %d attempts, want at least 10", attempts)
 		}
 	})
+}
+
+// While other writes receive bulky replies, a write that is rejected with BUSY is merely waiting for
+// its turn. It must still fail eventually.
+func TestSession_ARejectedWriteOutlastsTheTimeoutWhileOthersReceiveBulkyReplies(t *testing.T) {
+	for busyFor, want := range map[time.Duration]error{20 * time.Second: nil, time.Minute: ErrBusy} {
+		clusterBubble(t, 1, 1, func(t *testing.T, fc *fakeCluster, c *Client) {
+			began := time.Now()
+			fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
+				switch {
+				case r.Op == wire.OpDelete:
+					fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 1, make([]byte, 300<<10))
+				case r.Op == wire.OpIncrement && time.Since(began) < busyFor:
+					fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Busy, 0, "no room")
+				default:
+					return false
+				}
+				return true
+			}, nil)
+			takeBulkyReply := func() { _, _ = c.Delete(context.Background(), "job") }
+			takeBulkyReply()
+			defer timeutil.Every(time.Second, takeBulkyReply)()
+			if _, err := c.Increment(context.Background(), "k", 1); !errors.Is(err, want) {
+				t.Errorf("Increment with BUSY for %v returned %v, want %v", busyFor, err, want)
+			}
+		})
+	}
 }
 
 func TestSession_FinalErrorAfterALostReplyIsReturned(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
@@ -173,5 +174,28 @@ func TestBursts_ABroadcastReachesEverySubscriber(t *testing.T) {
 		}
 		resptest.Dial(t, addr).Want(burstWorkers, "PUBLISH news", message)
 		subscribers.Wait()
+	})
+}
+
+// Each worker has its own Go client, and sends no further write that could acknowledge its reply. The
+// partition can store only a few of the replies, and would keep each of them for four seconds.
+func TestBursts_IdleGoClientsFreeTheirStoredReplies(t *testing.T) {
+	t.Parallel()
+	onEveryRoute(t, func(t *testing.T, addr string) {
+		admin := resptest.Dial(t, addr)
+		admin.Want("+OK", "SET", "job", strings.Repeat("x", burstJobBytes))
+		admin.Want(resptest.Any, "DEL {job}runs")
+		var workers sync.WaitGroup
+		for range burstWorkers / 2 {
+			db := inprocess.Open(t, client.Options{Addresses: []string{addr}})
+			workers.Go(func() {
+				const script = "redis.call('INCR', KEYS[2]) return redis.call('GET', KEYS[1])"
+				if _, err := db.Do(t.Context(), "EVAL", script, 2, "job", "{job}runs"); err != nil {
+					t.Errorf("a script with a large reply failed: %v", err)
+				}
+			})
+		}
+		workers.Wait()
+		admin.Want(fmt.Sprint(burstWorkers/2), "GET {job}runs")
 	})
 }

@@ -175,6 +175,9 @@ type Memory interface {
 	// FreeReplies allows the node to discard old retained replies. It reports whether this will
 	// free memory within a few seconds.
 	FreeReplies() bool
+	// Acknowledge reports that a client has received the replies to its session's writes up to the
+	// given sequence number. The partitions that the node leads soon discard the large ones.
+	Acknowledge(session [16]byte, sequence uint64)
 	// Compact returns unused memory in all tables to the operating system. It may take several
 	// seconds.
 	Compact()

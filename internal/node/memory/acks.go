@@ -15,7 +15,7 @@ const maxAcks = 4096
 // An acknowledgement means that the client has received the replies up to that sequence number, so
 // the replicas may discard them. See TakeAcks.
 type recentAcks struct {
-	// enabled is set while memory for stored replies is scarce. Nothing is recorded otherwise.
+	// enabled is set while memory for stored replies is scarce. Writes are ignored otherwise.
 	enabled atomic.Bool
 	mu      sync.Mutex
 	byID    map[[16]byte]uint64 // guarded by mu
@@ -28,17 +28,29 @@ func (a *recentAcks) record(session command.Session) {
 		return
 	}
 	defer a.mu.Unlock()
+	a.recordLocked(session.ID, session.Acked)
+}
+
+func (a *recentAcks) recordLocked(session [16]byte, sequence uint64) {
 	if a.byID == nil {
 		a.byID = map[[16]byte]uint64{}
 	}
 	if len(a.byID) < maxAcks {
-		a.byID[session.ID] = max(a.byID[session.ID], session.Acked)
+		a.byID[session] = max(a.byID[session], sequence)
 	}
 }
 
+// Acknowledge records an acknowledgement that has arrived without a write. It is recorded even if
+// memory is plentiful, because the client does not send it again.
+func (c *ClientBudget) Acknowledge(session [16]byte, sequence uint64) {
+	c.acks.mu.Lock()
+	defer c.acks.mu.Unlock()
+	c.acks.recordLocked(session, sequence)
+}
+
 // TakeAcks returns the acknowledgements that have been recorded since the previous call, keyed by
-// session ID. The caller forwards them to the partitions that this node leads. Acknowledgements are
-// recorded only while memory for stored replies is scarce.
+// session ID. The caller forwards them to the partitions that this node leads. The acknowledgements
+// in writes are recorded only while memory for stored replies is scarce.
 //
 // Forwarding is needed because a write acknowledges its session's earlier replies in all
 // partitions, but only its own partition sees it. For example, a client that pops jobs from 64

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"bytes"
 	"context"
 	"sync"
 	"time"
@@ -283,8 +284,17 @@ func (s *frontEnd) decodeForPrefetch(op *request.Op, frame []byte) {
 
 // servePing echoes the request body. If a bulk job (a long-running command on a large amount of
 // data) may be delaying requests on this node, the reply also tells proxies how much longer than
-// usual to wait.
+// usual to wait. A PING with a session acknowledges that session's replies.
 func (s *frontEnd) servePing(req *wire.Request) {
+	if req.Flags&wire.FlagSession != 0 && s.conn.Ready && !s.conn.Login.Early {
+		if s.conn.UsesProxy() {
+			s.forwardAcknowledgment(req)
+			return
+		}
+		if s.shared.HasNode() {
+			s.shared.Local.Memory.Acknowledge(req.Session, req.Acknowledged)
+		}
+	}
 	var head wire.Response
 	if s.conn.Ready && s.shared.Engine != nil {
 		head.RetryAfterMs = uint32(s.shared.Engine.BulkWait().Milliseconds())
@@ -295,4 +305,17 @@ func (s *frontEnd) servePing(req *wire.Request) {
 	start := len(s.out.Buf)
 	s.out.Buf = append(s.out.Buf, req.Body...)
 	s.finishFrame(&s.id, &head, start)
+}
+
+// forwardAcknowledgment sends a PING with a session to all nodes, because the proxy does not know
+// which of them have stored the session's replies.
+func (s *frontEnd) forwardAcknowledgment(req *wire.Request) {
+	ping := *req
+	ping.Body = nil
+	body := bytes.Clone(req.Body)
+	s.async(func(ctx context.Context, w *resp.Writer) error {
+		_, _ = s.shared.Cluster.ForwardToAll(ctx, &ping) // at worst, the replies are stored for longer
+		w.Raw(body)
+		return nil
+	})
 }
