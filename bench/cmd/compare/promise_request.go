@@ -59,9 +59,6 @@ func largeRequests() (all []largeRequest) {
 			if strings.HasPrefix(line, "FT.") {
 				continue // see "Differences from Redis" in docs/search.md
 			}
-			if line == "RANDOMKEY" {
-				continue // an exception under "Large requests" in docs/redis-compatibility.md
-			}
 			all = append(all, largeRequest{f, line, inMulti})
 			if !strings.Contains(line, "EVAL ") {
 				all = append(all, largeRequest{f, line, inScript})
@@ -175,6 +172,15 @@ const (
 	maxTrafficBytes = 128 << 20 // for the request and its reply together
 )
 
+// maxRepetitions holds the cases that a transaction or script can repeat only so many times. They are
+// among the exceptions under "Large requests" in docs/redis-compatibility.md, and are checked up to
+// the figures on that page. The map must not be modified.
+var maxRepetitions = map[string]int{
+	"RANDOMKEY": 100_000,
+	"PFCOUNT a": 160_000,
+	"COPY a c REPLACE ; PFADD c y$r ; PFADD c z$r": 240_000, // copies 3 GB
+}
+
 var (
 	errConstantCost = errors.New("its cost does not grow with the data")
 	errRejected     = errors.New("the server returned an error")
@@ -255,6 +261,8 @@ func (t *trial) measure(ctx context.Context, reference *side, budget time.Durati
 	sizeShare := max(float64(t.data.elements)/maxElements, float64(len(t.encoded)+replyBytes)/maxTrafficBytes)
 	if t.form == alone {
 		sizeShare = max(sizeShare, float64(len(t.data.value))/maxValueBytes)
+	} else if limit, ok := maxRepetitions[t.line]; ok {
+		sizeShare = max(sizeShare, float64(t.scale)/float64(limit))
 	}
 	return max(t.redisTime.Seconds()/budget.Seconds(), sizeShare/min(budget.Seconds(), 1)), nil
 }
