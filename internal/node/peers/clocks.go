@@ -14,8 +14,12 @@ import (
 // is wrong. monoclock.Comparison turns the replies into a verdict. The node ignores a jump until the
 // verdict, or until the next spot check if there is none.
 //
-//	FrameAskTime  round u64
-//	FrameTime     round u64 | the sender's wall time in Unix milliseconds u64
+//	FrameAskTime  round u32 | delay u32
+//	FrameTime     round u32 | delay u32 | the sender's wall time in Unix milliseconds u64
+//
+// The delay is the number of milliseconds between the start of the round and this copy of the
+// request. Without it, the time that a peer spent unreachable would count as part of the round trip,
+// and the node would adopt a time that is ahead of every clock by half of that.
 const (
 	spotCheckMs  = 3000
 	panelCheckMs = 1000
@@ -30,7 +34,7 @@ type clockChecker struct {
 	*Gossip
 	comparison *monoclock.Comparison // nil unless the latest requests went to the whole panel
 	awaited    []ring.NodeID         // the peers that were asked and have not replied
-	round      uint64                // identifies the latest requests
+	round      uint32                // identifies the latest requests
 	askedAt    int64                 // monotonic time of the requests
 	sentAt     int64                 // monotonic time at which they were last sent
 	wallBase   int64                 // wall time minus monotonic time at askedAt
@@ -122,7 +126,8 @@ func (c *clockChecker) ask(peer ring.NodeID) {
 }
 
 func (c *clockChecker) send(peer ring.NodeID) {
-	c.Network.SendUrgent(peer, le.AppendUint64([]byte{FrameAskTime}, c.round))
+	frame := le.AppendUint32([]byte{FrameAskTime}, c.round)
+	c.Network.SendUrgent(peer, le.AppendUint32(frame, uint32(c.sentAt-c.askedAt)))
 }
 
 // receiveRequest replies with the wall time, even if this node knows that it is wrong. An adopted
@@ -138,7 +143,8 @@ func (c *clockChecker) receiveTime(from ring.NodeID, b []byte) {
 	if len(b) != 16 {
 		return
 	}
-	round := le.Uint64(b)
+	round := le.Uint32(b)
+	delay := int64(le.Uint32(b[4:]))
 	wall := int64(le.Uint64(b[8:]))
 	c.Loop.Do(func() {
 		c.maintain() // a reply that has waited while the machine was suspended must not count
@@ -147,7 +153,7 @@ func (c *clockChecker) receiveTime(from ring.NodeID, b []byte) {
 			return
 		}
 		c.awaited = slices.Delete(c.awaited, i, i+1)
-		reading := c.Clock.Read(wall, c.askedAt)
+		reading := c.Clock.Read(wall, c.askedAt+delay)
 		if c.comparison != nil {
 			c.comparison.Add(reading)
 			c.report()
