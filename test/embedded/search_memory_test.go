@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -364,5 +367,37 @@ func TestSearch_HybridAndTagValuesObeyTheLimits(t *testing.T) {
 		c.expect("OK", "CONFIG SET work-limit 1000")
 		c.expectContains("work-limit", hybrid)
 		c.expectContains("work-limit", "FT.TAGVALS mixed g")
+	})
+}
+
+// The link carries only a part of the results within a search's timeout. The searches must therefore
+// wait for memory before the other node sends their results.
+func TestSearch_ACrowdWaitsForMemoryForTheResultsOfOtherNodes(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.adjust = func(_ int, c *vegadb.Config) {
+			c.Partitions = 3
+			c.Replicas = 1
+			useSmallBuffers(&c.Settings)
+		}
+		m.form()
+		const documentBytes = 200 << 10
+		admin := resptest.Dial(t, addrOf(0))
+		admin.Want("+OK", "FT.CREATE found SCHEMA title TEXT")
+		for _, key := range []string{"a", "b", "c"} { // one in each partition
+			admin.Want(2, "HSET", key, "title", "red", "body", strings.Repeat("x", documentBytes))
+		}
+		admin.Want(resptest.Any, "FT.SEARCH found red")
+		m.network.SetDefault(simnet.Path{Latency: time.Millisecond, Bandwidth: 4 << 20})
+		var searches sync.WaitGroup
+		for range 50 {
+			c := resptest.Dial(t, addrOf(0))
+			c.Timeout = time.Minute
+			searches.Go(func() {
+				if reply := c.Do("FT.SEARCH found red"); len(reply) < 3*documentBytes {
+					t.Errorf("FT.SEARCH replied with %.120q, want three documents", reply)
+				}
+			})
+		}
+		searches.Wait()
 	})
 }

@@ -3,9 +3,11 @@ package search
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
@@ -37,10 +39,35 @@ const (
 	outcomeConflict        // errConflict
 	outcomeRetry           // errRetry
 	outcomeError           // the body holds an error code and text for the client
+	// The remaining outcomes are sent only in reply to a subquery with a resultLimit.
+	outcomeTooLarge // the body holds the size of a result that exceeds the limit
+	outcomeNoMemory // the node has waited for memory in vain
 )
 
-// leaseFlag is set in the encoded action if subquery.useLease is true.
-const leaseFlag = 1 << 6
+// These flags are added to the encoded action.
+const (
+	leaseFlag = 1 << 6 // subquery.useLease is true
+	limitFlag = 1 << 7 // subquery.resultLimit is present; requires cluster version 6
+)
+
+// spareDivisor is the fraction of the free memory that results may take without a reservation.
+const spareDivisor = 8
+
+// limitResults sets the size of the largest result that another node may send. A result is not charged
+// while it is in transit, so a crowd of searches would otherwise fill the memory of both nodes, and
+// time out behind each other's results. The limit is the memory that the search has reserved, or else
+// a share of the free memory.
+func (r *round) limitResults() {
+	r.resultLimit = 0
+	if !r.action.returnsRows() || r.data.ClusterVersion.Current() < clusterversion.V6 {
+		return
+	}
+	r.resultLimit = max(r.lease.Spare(), freeBytes)
+	if buffers := r.data.Buffers; buffers.Waiting() == 0 {
+		share := buffers.Available() / spareDivisor / max(r.awaited.Load(), 1)
+		r.resultLimit = max(r.resultLimit, int(share))
+	}
+}
 
 // send sends the subquery to another node, for the partitions that have been assigned to it.
 func (r *round) send(to assignment) *exchange.Call {
@@ -49,6 +76,9 @@ func (r *round) send(to assignment) *exchange.Call {
 	code := uint64(r.action)
 	if r.useLease {
 		code |= leaseFlag
+	}
+	if r.resultLimit > 0 {
+		code |= limitFlag
 	}
 	var out exchange.Writer = varint.Append(nil, r.lastID.Add(1), uint64(timeout), code, uint64(r.database))
 	out = r.definition.Append(out)
@@ -59,6 +89,9 @@ func (r *round) send(to assignment) *exchange.Call {
 	out = appendPositions(out, to.assigned)
 	if r.kind == rows.Aggregate {
 		out = varint.AppendStrings(out, r.documents)
+	}
+	if r.resultLimit > 0 {
+		out.Number(uint64(r.resultLimit))
 	}
 	if r.Statistics != nil {
 		out = r.Statistics.Append(out)
@@ -74,12 +107,12 @@ func (r *round) send(to assignment) *exchange.Call {
 // decodeSubquery decodes a subquery that was encoded by round.send.
 func decodeSubquery(in *exchange.Reader) subquery {
 	code := in.Number()
-	// Without the flag, code is the action, and actionPage is the highest one.
-	if code&^leaseFlag > uint64(actionPage) {
+	plain := code &^ (leaseFlag | limitFlag)
+	if plain > uint64(actionPage) { // the highest action
 		in.Fail()
 	}
 	q := subquery{
-		action:     action(code &^ leaseFlag),
+		action:     action(plain),
 		useLease:   code&leaseFlag != 0,
 		database:   int(in.AtMost(database.Max - 1)),
 		definition: definitions.NewIndex(string(in.Bytes()), in.Strings()),
@@ -91,6 +124,9 @@ func decodeSubquery(in *exchange.Reader) subquery {
 	q.assigned = readPositions(in, q.partitions)
 	if q.kind == rows.Aggregate {
 		q.documents = in.Strings()
+	}
+	if code&limitFlag != 0 {
+		q.resultLimit = int(in.AtMost(math.MaxInt))
 	}
 	return q
 }
@@ -151,6 +187,12 @@ func (r *round) receive(call *exchange.Call, from assignment) error {
 		return errConflict
 	case outcomeRetry:
 		return errRetry
+	case outcomeTooLarge:
+		r.lease.Lack(max(in.Int(), 1)) // the search obtains the memory, and starts over
+		return r.lease.Err()
+	case outcomeNoMemory:
+		r.routes.lackedMemory = true
+		return errRetry
 	}
 	code := string(in.Bytes())
 	peerErr := resp.NewError(code, string(in.Bytes()))
@@ -170,6 +212,7 @@ type subqueryID struct {
 // serve is the exchange.Handler for requests from other nodes.
 func (s *Service) serve(r exchange.Request, reply exchange.ReplyFunc) {
 	work := func() {
+		var body []byte
 		handle := s.serveDefinitions
 		in := exchange.NewReader(r.Body)
 		if r.Kind == exchange.Search {
@@ -179,7 +222,7 @@ func (s *Service) serve(r exchange.Request, reply exchange.ReplyFunc) {
 			if _, running := s.serving.LoadOrStore(id, nil); running {
 				return
 			}
-			defer s.serving.Delete(id)
+			defer func() { s.endServing(id, len(body)) }()
 			handle = s.serveSearch
 		}
 		if r.Kind == exchange.Cursor {
@@ -194,6 +237,20 @@ func (s *Service) serve(r exchange.Request, reply exchange.ReplyFunc) {
 		reply(nil, dataset.ErrShuttingDown)
 	}
 }
+
+// endServing lets the node execute a subquery again, in case its reply was lost. A large reply may
+// spend a while in transit, and sending it once more for each retry would only delay it further.
+func (s *Service) endServing(id subqueryID, replyBytes int) {
+	if replyBytes <= freeBytes {
+		s.serving.Delete(id)
+		return
+	}
+	time.AfterFunc(largeReplyTransit, func() { s.serving.Delete(id) })
+}
+
+// largeReplyTransit is how long a large reply is assumed to be in transit. It leaves time for one retry
+// within defaultTimeout.
+const largeReplyTransit = 2 * time.Second
 
 // serveSearch handles an exchange.Search request. A failed search is reported as an outcome in the
 // reply, so an error is returned only for a malformed request.
@@ -234,7 +291,12 @@ func (s *Service) serveSearch(in *exchange.Reader) ([]byte, error) {
 	}
 	out := appendPositions(nil, positions)
 	respErr, isRespErr := errors.AsType[*resp.Error](err)
-	switch {
+	switch hasLimit := r.resultLimit > 0; {
+	case hasLimit && err == nil && len(body) > r.resultLimit:
+		out.Int(outcomeTooLarge)
+		out.Int(len(body))
+	case hasLimit && err == budget.ErrWaited:
+		out.Int(outcomeNoMemory)
 	case err == nil:
 		out.Int(outcomeResult)
 		out = append(out, body...)
@@ -263,6 +325,9 @@ func awaitMemory(ctx context.Context, lease *budget.Lease) error {
 	err := lease.Wait(ctx, lease.Err().(budget.Short).Need)
 	if errors.Is(err, budget.ErrTooLarge) {
 		return request.RESPError(err)
+	}
+	if err == context.DeadlineExceeded {
+		return budget.ErrWaited
 	}
 	return err
 }

@@ -175,6 +175,9 @@ func (c *search) run(timeout time.Duration) error {
 			return err
 		}
 	}
+	if c.routes.lackedMemory { // a proxy repeats the search, as it does after a wait on this node
+		return budget.ErrWaited
+	}
 	return cmp.Or[error](c.routes.declineErr, request.ErrSearchIncomplete)
 }
 
@@ -282,6 +285,11 @@ func (r *round) resolve(set definitions.Set, command *request.Request) (err erro
 // queryAll runs the subquery on this node and the other nodes concurrently, and collects the
 // results. If it returns an error, the results must not be used.
 func (r *round) queryAll() (err error) {
+	if peers := int64(len(r.remote)); peers > 0 {
+		r.awaited.Add(peers)
+		defer r.awaited.Add(-peers)
+		r.limitResults()
+	}
 	calls := make([]*exchange.Call, len(r.remote))
 	for i, to := range r.remote {
 		calls[i] = r.send(to)

@@ -18,6 +18,8 @@ type routes struct {
 	// declineErr is the reason that the nodes declined. It is an OOM error only if they all ran out
 	// of memory.
 	declineErr error
+	// lackedMemory is set once a round has failed because another node had no memory for it.
+	lackedMemory bool
 }
 
 // assignment is the set of partitions that a round assigns to another node.

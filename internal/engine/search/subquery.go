@@ -52,6 +52,8 @@ type subquery struct {
 	useLease   bool       // whether a leader may rely on its lease
 	settles    bool       // set after errInDoubt, and not sent to other nodes
 	assigned   []position // partitions to search, each with its highest allowed mark
+	// resultLimit is the size of the largest result that the node may send, or 0 if there is no limit.
+	resultLimit int
 }
 
 // round holds one node's state for one attempt at a search. On the node that is serving the client,

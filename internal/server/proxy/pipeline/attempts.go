@@ -182,7 +182,8 @@ func (p *Pipeline) isForThisNode(c *Call) bool {
 		return c.Retry.Leader == "" && p.env.Leads(0)
 	case c.SpansPartitions && c.ForWatch:
 		return false // the driver asks each key's own leader
-	case c.SpansPartitions && !hasFailed:
+	// Another node is no help if memory is short, because the reply has to fit here too.
+	case c.SpansPartitions && (!hasFailed || c.Result.Reason == wire.NoMemory):
 		return p.env.IsMember() // any member can execute a cross-partition read
 	}
 	mayUseFollower := !hasFailed && !c.attempts.avoidsFollower && c.SuitsFollower()
