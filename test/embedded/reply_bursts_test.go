@@ -153,6 +153,9 @@ func TestBursts_StalledReadersDelayNoSmallRequestAndAreClosed(t *testing.T) {
 			t.Errorf("small requests took %v while other clients were stalled, want at most 1s", took)
 		}
 		conn.Want(large, "GET large")
+		if took := time.Since(began); took > 4*time.Second {
+			t.Errorf("a large read took %v, want it to finish before any stalled client is closed", took)
+		}
 	})
 }
 

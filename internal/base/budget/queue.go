@@ -143,11 +143,12 @@ func (q *queue) pass(now time.Duration) (finished []*waiter, deadline time.Durat
 			heldForInput += w.lease.account.Held() - w.lease.account.Leased()
 		}
 	}
+	newest := q.newestUnknown()
 	q.waiters = slices.DeleteFunc(q.waiters, func(w *waiter) bool {
 		l := w.lease
 		w.size = max(w.need, min(w.size, int(u.share(guaranteedShare)))) // a guess must not prolong the wait
 		c := q.claimOf(l, w.size)
-		c.onTrial = w.onTrial && c.pace == paceUnknown
+		c.onTrial = (w.onTrial && c.pace == paceUnknown) || (w == newest && q.mayGoOnLateTrial(w, u))
 		switch {
 		case q.stopped || w.canceled.Load() || l.account.closed.Load():
 			w.result = context.Canceled

@@ -311,6 +311,45 @@ func TestQueue_SlowReadersLeaveMemoryForFastNewAndDiagnosticRequests(t *testing.
 	})
 }
 
+// Two fast clients arrive behind a crowd whose first members have not been recognized as slow yet.
+func TestQueue_TriesClientsThatArrivedBeforeTheReadersCountedAsSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newTestBudget()
+		defer b.Stop()
+		readers := fill(b, func(*Account) {})
+		const crowd = 20
+		for range crowd {
+			l := openAccount(b).Lease()
+			l.Await(1<<20, MaxWait, func(error) {})
+		}
+		served := make(chan error, 2)
+		for range cap(served) {
+			l := openAccount(b).Lease()
+			l.Await(1<<20, MaxWait, func(err error) {
+				l.Close()
+				served <- err
+			})
+		}
+		synctest.Wait()
+		if len(served) > 0 {
+			t.Fatal("a client overtook the crowd although no reader was slow")
+		}
+		for _, a := range readers {
+			a.SetFast(false)
+		}
+		synctest.Wait()
+		if len(served) != 2 || b.Waiting() != crowd-1 {
+			t.Fatalf("%d fast clients were served and %d requests wait, want 2 and %d",
+				len(served), b.Waiting(), crowd-1)
+		}
+		start := time.Now()
+		newcomer := openAccount(b).Lease()
+		if err := newcomer.Obtain(t.Context(), 2<<20); err != nil || time.Since(start) > 0 {
+			t.Errorf("a later client waited for %v, with error %v; want no wait", time.Since(start), err)
+		}
+	})
+}
+
 func TestQueue_EndsEveryWait(t *testing.T) {
 	for name, test := range map[string]struct {
 		event func(b *Budget, limit *int64)

@@ -1,6 +1,9 @@
 package budget
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // This file contains the rules by which the queue divides memory among leases. All shares are
 // fractions of Budget.RequestCapacity, which this file calls the capacity.
@@ -120,6 +123,25 @@ func (q *queue) takeInput(w *waiter, heldByWaiters int64) bool {
 // that it is fast.
 func (q *queue) mayGoOnTrial(a *Account) bool {
 	return a.loadPace() == paceUnknown && q.leased[paceSlow].Load() > q.usage().share(idleShare)
+}
+
+// newestUnknown returns the last waiter for a lease whose client has not shown its pace, or nil.
+func (q *queue) newestUnknown() *waiter {
+	for _, w := range slices.Backward(q.waiters) {
+		if !w.isInput && w.lease.account.loadPace() == paceUnknown {
+			return w
+		}
+	}
+	return nil
+}
+
+// mayGoOnLateTrial is like mayGoOnTrial, for the waiter that newestUnknown returns. It takes a second
+// or two to recognize slow readers, and a client that arrives meanwhile would otherwise wait for their
+// whole crowd. Such clients are tried one at a time, starting with the newest, until one of them turns
+// out to be slow too. That client must leave enough of trialShare for another request of its size.
+func (q *queue) mayGoOnLateTrial(w *waiter, u usage) bool {
+	hasRoom := u.unproven <= u.share(unprovenShare) && u.unproven+2*int64(w.size) <= u.share(trialShare)
+	return hasRoom && q.mayGoOnTrial(w.lease.account)
 }
 
 // A barrier records which later requests must not overtake the requests that are waiting.
