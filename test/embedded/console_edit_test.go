@@ -279,6 +279,15 @@ func TestConsole_LargeValueIsClippedAndCanBeRemoved(t *testing.T) {
 	b.wantReply("EXISTS h", "(integer) 0")
 }
 
+func TestConsole_SearchListsTheEmptyName(t *testing.T) {
+	b := startConsole(t, config.ConsoleWrite)
+	b.run(`SET "" v`)
+	// The page would decode null as the name of another key.
+	if got := b.want(200, "POST", "/console/keys", "{}"); !strings.Contains(got, `"key":""`) {
+		t.Errorf("the search returned %s, want a key with an empty name", got)
+	}
+}
+
 func TestConsole_ExactNameIsFoundWithoutScanning(t *testing.T) {
 	b := startConsole(t, config.ConsoleWrite)
 	b.run("MSET cart[1] v cart1 v")

@@ -197,7 +197,10 @@ func TestConsole_CommandsAreLimitedByUserPermissionsAndTheConsoleSetting(t *test
 		{config.ConsoleRead, "rea", "GET k", "(nil)"},
 		{config.ConsoleRead, "rea", `GET "k`, "(error) ERR Protocol error: unbalanced quotes"},
 		{config.ConsoleRead, "rea", "NONSENSE", "(error) ERR unknown command"},
-		{config.ConsoleRead, "rea", "HELLO 3", " 1) \"server\""},
+		// A reply of OK would suggest that the next command runs as another user.
+		{config.ConsoleWrite, "ann", "AUTH rea rea", "(error) the console runs each command on a separate connection"},
+		{config.ConsoleRead, "rea", "HELLO 3", "(error) the console runs each command on a separate connection"},
+		{config.ConsoleWrite, "ann", "CLIENT REPLY OFF", "(error) the console runs each command on a separate"},
 		{config.ConsoleRead, "ann", "INFO server", "# Server\nredis_version"},
 		{config.ConsoleRead, "ann", `ECHO "a\r\nb"`, `"a\r\nb"`},
 		{config.ConsoleRead, "ann", `EVAL_RO "return ARGV[1]" 0 "a\r\nb"`, `"a\r\nb"`},

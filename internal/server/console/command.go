@@ -20,7 +20,7 @@ var (
 	errIncomplete     = errors.New("the command is incomplete")
 	errNeedsSession   = errors.New(
 		"the console runs each command on a separate connection; use vega-client or redis-cli for " +
-			"transactions, subscriptions and MONITOR")
+			"logins, transactions, subscriptions and MONITOR")
 	errNoSelect = errors.New(
 		"console commands always use database 0; browse other databases on the Keys page, or use redis-cli -n " +
 			"1 for database 1")
@@ -38,13 +38,14 @@ func (c *Console) readOnlyError() error {
 // affects later commands or subscribes to messages.
 func needsSession(spec *command.Spec) bool {
 	controlsTransaction := spec.InCategory("transaction") && !spec.Has(command.Envelope)
-	return controlsTransaction || spec.Tag == command.TagMonitor || spec.Has(command.Subscribes)
+	logsInOrOut := spec.Flags&command.FlagNoAuth != 0
+	controlsReplies := spec.Tag == command.TagMonitor || spec.Tag == command.TagClientReply
+	return controlsTransaction || logsInOrOut || controlsReplies || spec.Has(command.Subscribes)
 }
 
 // checkCommand returns an error if the console must not execute a command. The node checks the
-// user's permissions again when it runs the command. pipelined is true if the command shares its
-// connection with other commands.
-func (c *Console) checkCommand(user *auth.User, db int, args [][]byte, pipelined bool) error {
+// user's permissions again when it runs the command.
+func (c *Console) checkCommand(user *auth.User, db int, args [][]byte) error {
 	if c.opts.Access() == config.ConsoleNone {
 		return errStatisticsOnly
 	}
@@ -65,8 +66,7 @@ func (c *Console) checkCommand(user *auth.User, db int, args [][]byte, pipelined
 	if err := user.Authorize(spec, stored, db); err != nil {
 		return err
 	}
-	// AUTH and RESET would change the user for the commands that follow.
-	if needsSession(spec) || (pipelined && spec.Flags&command.FlagNoAuth != 0) {
+	if needsSession(spec) {
 		return errNeedsSession
 	}
 	if spec.Access.Changes() && c.opts.Access() != config.ConsoleWrite {
@@ -114,7 +114,7 @@ func (c *Console) command(w http.ResponseWriter, r *http.Request) {
 	}
 	args, err := request.parse()
 	if err == nil {
-		err = c.checkCommand(userOf(r), request.Database, args, false)
+		err = c.checkCommand(userOf(r), request.Database, args)
 	}
 	if err != nil {
 		writeJSON(w, commandReply{Text: "(error) " + err.Error(), Failed: true})

@@ -137,7 +137,7 @@ func (c *Console) plan(user *auth.User, db int, e *Edit) ([]step, error) {
 	for _, steps := range alternatives {
 		err = nil
 		for _, s := range steps {
-			err = cmp.Or(err, c.checkCommand(user, db, e.arguments(s, ""), true))
+			err = cmp.Or(err, c.checkCommand(user, db, e.arguments(s, "")))
 		}
 		if err == nil {
 			return steps, nil

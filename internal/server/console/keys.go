@@ -82,7 +82,7 @@ func (c *Console) keys(w http.ResponseWriter, r *http.Request) {
 			knownToExist := k.Type != "" || k.KnowsTTL
 			return !knownToExist || (request.Type != "" && k.Type != request.Type)
 		})
-		if denial := c.checkCommand(cn.user, cn.database, resp.Args("SCAN", "0"), true); denial != nil {
+		if denial := c.checkCommand(cn.user, cn.database, resp.Args("SCAN", "0")); denial != nil {
 			result.NoScan = denial.Error()
 			return result, nil
 		}
@@ -185,6 +185,9 @@ func (cn *connection) describe(found [][]byte) ([]Key, error) {
 	for i, key := range found {
 		kind := &replies[2*i]
 		ttl := &replies[2*i+1]
+		if key == nil {
+			key = []byte{} // the empty name, which must not become null in JSON
+		}
 		k := Key{Key: key, Name: resp.OneLine(key), TTL: intValue(ttl), KnowsTTL: ttl.Err() == nil}
 		if err := kind.Err(); err == nil {
 			k.Type = string(kind.Bulk)

@@ -67,7 +67,7 @@ func (cn *connection) pipelineAllowed(commands [][][]byte) ([]reply, error) {
 	var allowed [][][]byte
 	var positions []int
 	for i, args := range commands {
-		if err := cn.console.checkCommand(cn.user, cn.database, args, true); err != nil {
+		if err := cn.console.checkCommand(cn.user, cn.database, args); err != nil {
 			all[i].Reply = resp.Reply{Kind: '-', Bulk: []byte(err.Error())}
 			continue
 		}

@@ -21,7 +21,7 @@ var errLargeReply = errors.New("the reply is larger than 1 MiB; use vega-client 
 var errReply = errors.New("unexpected reply format from the node")
 
 // reply is a RESP reply from the node. Its Kind is the RESP type byte: '+' for a status, '-' for an
-// error, ':' for an integer, '$' for a bulk string, '*' for an array and '%' for a map.
+// error, ':' for an integer, '$' for a bulk string and '*' for an array.
 type reply = resp.Value
 
 // intValue returns the value of an integer reply, or -1 for any other kind of reply.
@@ -53,7 +53,7 @@ func jsonValue(r *reply) any {
 		return r.N
 	case r.Kind == '$' && r.N > int64(len(r.Bulk)):
 		return Excerpt{Start: r.Bulk, Size: r.N}
-	case r.Kind != '*' && r.Kind != '%': // only HELLO 3 replies with a map
+	case r.Kind != '*':
 		return base64.StdEncoding.EncodeToString(r.Bulk)
 	}
 	items := make([]any, len(r.Elements))

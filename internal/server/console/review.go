@@ -44,7 +44,7 @@ func (c *Console) review(w http.ResponseWriter, r *http.Request) {
 			continue
 		}
 		reviews[i] = reviewCommand(c.opts.Commands, line, args)
-		if err := c.checkCommand(userOf(r), 0, args, false); err != nil {
+		if err := c.checkCommand(userOf(r), 0, args); err != nil {
 			reviews[i].Error = err.Error()
 		}
 	}

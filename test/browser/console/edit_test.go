@@ -267,6 +267,21 @@ func TestConsole_EditIsNotRepeatedAfterASlowOrLostResponse(t *testing.T) {
 	p.Wait(fmt.Sprintf(`document.querySelector(%q).value === '777'`, ttlField))
 }
 
+func TestConsole_SlowReadAfterAnEditDoesNotSwallowTheNextEdit(t *testing.T) {
+	p := openKeys(t, `redis.call('RPUSH', 'list', 'a')`)
+	p.open("list")
+	// From now on, reads never finish, as if their partition were electing a leader.
+	browser.Value[any](p.Page, `{ const send = fetch; window.fetch = (url, options) =>
+		url.pathname === '/console/pipeline' ? new Promise(() => {}) : send(url, options) }; null`)
+	for _, element := range []string{"b", "c"} {
+		p.fill(".add input", element)
+		p.Press("\r")
+		p.Wait(`document.querySelector('.add input').value === ''`)
+		p.says("Element added")
+	}
+	p.holds("LRANGE list 0 -1", `[["a","b","c"]]`)
+}
+
 func TestConsole_ValueThatCannotBeEditedSaysWhyAndKeepsItsOtherControls(t *testing.T) {
 	p := openKeys(t, `local large = 'begin' .. string.rep('é', 600000)
 		redis.call('SET', 'crlf', 'a\r\nb')

@@ -6,7 +6,7 @@ import { confirmAction, notify } from './dialog.js';
 import { h, table } from './dom.js';
 import { whyNotEditable } from './edit.js';
 import { indentJSON } from './format.js';
-import { Excerpt, call, decode, pairs, patternOf, readable, toBytes } from './redis.js';
+import { Excerpt, call, decode, formatName, pairs, patternOf, readable, toBytes } from './redis.js';
 
 const pageSize = 100;
 // Longer text is folded.
@@ -121,7 +121,7 @@ export class Elements {
   }
 
   describe({ element }) {
-    return `${this.type === 'list' ? 'element ' : ''}${readable(element).slice(0, 80)}`;
+    return `${this.type === 'list' ? 'element ' : ''}${formatName(element).slice(0, 80)}`;
   }
 
   change(target) {

@@ -179,7 +179,7 @@ async function scan() {
 }
 
 const rawName = (item) => (item.name_base64 ? atob(item.name_base64) : toBytes(item.name));
-const keyName = (key) => readable(rawName(key)) + (key.truncated ? '…' : '');
+const keyName = (key) => formatName(rawName(key)) + (key.truncated ? '…' : '');
 const atLeast = (usage) => (usage.at_least ? '≥ ' : '');
 
 // Returns the Keys page URL for a key or prefix, or false if the prefix cannot be typed into the

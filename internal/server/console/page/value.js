@@ -3,7 +3,7 @@
 
 import { collections } from './collections.js';
 import { confirmAction, notify } from './dialog.js';
-import { h, patchChildren, setChildren, table } from './dom.js';
+import { $, h, patchChildren, setChildren, table } from './dom.js';
 import { Editor, whyNotEditable } from './edit.js';
 import { Elements, toggleGroup } from './elements.js';
 import { bytes, duration, indentJSON } from './format.js';
@@ -254,7 +254,7 @@ export class Value {
   }
 
   // Handles the submission of a form by calling work(apply), where apply sends an edit of this key. It
-  // ignores further submissions until the result is shown. After a failure, the view stays as it is.
+  // ignores further submissions until the node has replied. After a failure, the view stays as it is.
   async submit(event, work) {
     event.preventDefault();
     if (this.submitting) return;
@@ -265,13 +265,13 @@ export class Value {
     this.problem.textContent = '';
     try {
       await work((edit) => this.editor.apply({ key: this.key, type: this.view.type, ...edit }));
-      setReadOnly(false);
-      await this.load();
+      // Reading the key again can take seconds during a failover, and must not block the next edit.
+      this.load();
     } catch (error) {
-      setReadOnly(false);
       this.problem.textContent = error.message;
       if (!this.root.checkVisibility()) notify(`${this.name}: ${error.message}`, true);
     }
+    setReadOnly(false);
     this.submitting = false;
   }
 
@@ -287,7 +287,8 @@ export class Value {
   async save(apply) {
     const { text, ttl } = this;
     if (!text.changed && !ttl.changed) {
-      notify('There are no unsaved changes.');
+      // The second click of a double click must not replace the result of the first.
+      if ($('told').hidden) notify('There are no unsaved changes.');
       return;
     }
     await apply({
