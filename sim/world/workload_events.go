@@ -57,6 +57,7 @@ const (
 	// eventsSetting enables the channels with key names, and the generic, string and expiry events.
 	eventsSetting = "Kg$x"
 	eventTags     = 8
+	eventTTLMs    = "300"
 	// A burst has twice as many bytes as a node keeps for readers that are not behind.
 	burstEvents, burstKeyBytes = 2600, 1000
 	maxEventBursts             = 2
@@ -100,7 +101,7 @@ func (l *keyspaceEvents) write(ctx context.Context, u *user) {
 		l.send(ctx, []keyEvent{{key: key, name: "incrby", count: burstEvents}},
 			"eval", script, "1", key, fmt.Sprint(burstEvents))
 	case choice < 4:
-		l.send(ctx, []keyEvent{{key: a, name: "set"}, {key: a, name: "expired"}}, "set", a, "v", "px", "300")
+		l.send(ctx, []keyEvent{{key: a, name: "set"}, {key: a, name: "expired"}}, "set", a, "v", "px", eventTTLMs)
 	case choice < 8:
 		if l.send(ctx, []keyEvent{{key: a, name: "set"}, {key: b, name: "set"}}, "mset", a, "v", b, "v") {
 			l.send(ctx, []keyEvent{{key: a, name: "del"}, {key: b, name: "del"}}, "del", a, b)
@@ -220,6 +221,9 @@ func (l *keyspaceEvents) check(ctx context.Context) {
 	request, cancel := timeLimit(requestTimeout)
 	defer cancel()
 	l.write(request, l.writer)
+	if w.has(kindClocks) {
+		l.shortenTTLs(ctx)
+	}
 	w.eventually(ctx, "events rule 3, no silent loss: waiting for the events", func() error {
 		for _, s := range l.listeners {
 			if i := slices.IndexFunc(l.events, s.lacks); s.open && i >= 0 {
@@ -230,6 +234,25 @@ func (l *keyspaceEvents) check(ctx context.Context) {
 	})
 	for _, s := range l.listeners {
 		l.judge(s)
+	}
+}
+
+// shortenTTLs makes the remaining keys expire soon. A key that was written while a clock was ahead
+// would otherwise outlive the run, as it would in Redis.
+func (l *keyspaceEvents) shortenTTLs(ctx context.Context) {
+	for _, e := range l.events {
+		isAwaited := slices.ContainsFunc(l.listeners, func(s *eventListener) bool { return s.open && s.lacks(e) })
+		if e.name != "expired" || !isAwaited {
+			continue
+		}
+		l.w.eventually(ctx, "shortening the TTL of "+e.key, func() error {
+			request, cancel := timeLimit(requestTimeout)
+			defer cancel()
+			if reply := l.writer.redis.do(request, "pexpire", e.key, eventTTLMs, "lt"); reply.Outcome != lincheck.OK {
+				return fmt.Errorf("the reply is %q", reply.Got)
+			}
+			return nil
+		})
 	}
 }
 
