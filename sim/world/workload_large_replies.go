@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/lincheck"
 )
@@ -114,6 +115,7 @@ func (l *largeReplies) pipeline(ctx context.Context, u *user) {
 		return
 	}
 	round := l.newRound(u)
+	round.journal.isUnproxied = c.port == clusterPort
 	for range 1 + u.rng.IntN(8) {
 		pick(u.rng, []func(*user){round.addPush, round.addPush, round.addRead, round.addRead, round.addPop})(u)
 	}
@@ -282,18 +284,21 @@ func (l *largeReplies) check(ctx context.Context) {
 				round.popped, elementsOf(queue))
 		}
 	}
-	l.checkBalance(ctx, &redisConn{u: u, only: l.router, port: routerPort})
+	l.checkBalance(&redisConn{u: u, only: l.router, port: routerPort})
 	if l.w.workloads.standby != nil { // its requests for changes keep waiting on the nodes
 		return
 	}
 	for _, m := range l.w.present() {
-		l.checkBalance(ctx, &redisConn{u: u, only: m, port: clientPort})
+		l.checkBalance(&redisConn{u: u, only: m, port: clientPort})
 	}
 }
 
 // checkBalance checks that a server soon holds no memory for requests, and that none is waiting.
-func (l *largeReplies) checkBalance(ctx context.Context, c *redisConn) {
+// A request that fitted recently, but no longer does, may take most of budget.MaxWait to be rejected.
+func (l *largeReplies) checkBalance(c *redisConn) {
 	defer c.close()
+	ctx, cancel := context.WithTimeout(context.Background(), budget.MaxWait)
+	defer cancel()
 	l.w.eventually(ctx, "freeing the memory for requests on "+c.only.address, func() error {
 		request, cancel := timeLimit(time.Second)
 		defer cancel()

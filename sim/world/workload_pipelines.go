@@ -36,6 +36,8 @@ type pushedList struct {
 	key    string
 	pushes []*push // each push adds its own index as the element
 	length int     // highest length seen in any reply
+	// isUnproxied is true on the Redis Cluster port, where a pipeline continues after any error.
+	isUnproxied bool
 }
 
 type push struct {
@@ -311,7 +313,8 @@ func (list *pushedList) problem(elements []string) string {
 		}
 		before := positions[n-1]
 		previousErr := list.pushes[n-1].reply.Error
-		if before > position || (before == 0 && strings.Contains(previousErr, "may or may not have taken effect")) {
+		isLost := before == 0 && strings.Contains(previousErr, "may or may not have taken effect")
+		if before > position || (isLost && !list.isUnproxied) {
 			return fmt.Sprintf("%d was pushed without its predecessor %d, which returned %q", n, n-1, previousErr)
 		}
 	}

@@ -352,19 +352,13 @@ func (l *messages) listen(ctx, request context.Context, u *user, server *machine
 }
 
 // lastRestart returns the time of the restart across which no message may be repeated to a new subscriber
-// on server. After a fault, all nodes must have restarted, because one that kept running may have been
-// unreachable, and is then allowed to send what the others have forgotten.
+// on server. After a fault, all nodes must have been down at once. Otherwise one of them may have
+// kept a message or copied it from another, and may send it after the others have forgotten it.
 func (l *messages) lastRestart(server *machine) time.Duration {
 	if l.graceful() && server.running != nil {
 		return server.running.startedAt
 	}
-	oldest := l.w.rec.Now()
-	for _, m := range l.w.machines {
-		if m.running != nil {
-			oldest = min(oldest, m.running.startedAt)
-		}
-	}
-	return oldest
+	return l.w.coldStartAt
 }
 
 // overlapScripts sends scripts for longer than calmSilenceLimit, so quickly that the connection

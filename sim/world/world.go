@@ -35,8 +35,9 @@ type World struct {
 	result         *Result
 	replicaChecker *replicaChecker
 	faultsEnded    bool
-	disturbed      bool // whether there has been any fault
-	buffersRanOut  bool // whether a server has closed a connection because of buffer-limit
+	coldStartAt    time.Duration // when a node last started while no other node was running
+	disturbed      bool          // whether there has been any fault
+	buffersRanOut  bool          // whether a server has closed a connection because of buffer-limit
 
 	workloads workloads
 	skew      skew
