@@ -139,6 +139,7 @@ func (d drill) corruptLog(*machine) error {
 	if err != nil {
 		return err
 	}
+	d.leader.disk.harmed = true
 	return overwrite(disk, name, bytes.Replace(content, value, bytes.ToUpper(value), 1))
 }
 
