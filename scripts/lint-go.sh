@@ -86,6 +86,8 @@ touch "$work/seen"
 export GOWORK=$work/go.work
 while read -r module; do
 	cd "$module"
+	# The workspace below would hide a dependency that is missing from the module's own files.
+	GOWORK=off go list -deps -test -tags "integration,long,$system_tests" ./... >/dev/null || status=1
 	# With -trimpath, Go would compile the server again for every module that depends on it. In a
 	# workspace, the modules share the compiled code and the results of its analysis.
 	rm -f "$GOWORK"
