@@ -88,13 +88,23 @@ func (t *trial) keys() {
 	}
 }
 
+// transactions allows one abort. The watched key is missing, so EXEC aborts if its leader has just moved,
+// which the controller may cause at any time.
 func (t *trial) transactions() {
-	t.expect(t.here, "OK", "watch", t.anyKey())
-	t.expect(t.here, "OK", "multi")
-	for _, key := range t.eachKey() {
-		t.expect(t.here, "QUEUED", "incr", key)
+	attempt := func(want string) (reply string) {
+		t.expect(t.here, "OK", "watch", t.anyKey())
+		t.expect(t.here, "OK", "multi")
+		for _, key := range t.eachKey() {
+			t.expect(t.here, "QUEUED", "incr", key)
+		}
+		return t.expect(t.here, want, "exec")
 	}
-	t.expect(t.here, "[1", "exec")
+	switch reply := attempt(""); {
+	case reply == "nil":
+		attempt("[1")
+	case t.err == nil && !strings.HasPrefix(reply, "[1"):
+		t.err = fmt.Errorf("EXEC on %s returned %q", t.here.only.address, reply)
+	}
 }
 
 // scripts runs a new script. Loading it involves the meta group, which in a large cluster can lose its
