@@ -352,8 +352,8 @@ func (l *messages) listen(ctx, request context.Context, u *user, server *machine
 }
 
 // lastRestart returns the time of the restart across which no message may be repeated to a new subscriber
-// on server. After a fault, all nodes must have been down at once. Otherwise one of them may have
-// kept a message or copied it from another, and may send it after the others have forgotten it.
+// on server. After a fault, there must have been a moment when no node was running. Otherwise a node may
+// have kept a message or copied it from another, and may send it after the others have forgotten it.
 func (l *messages) lastRestart(server *machine) time.Duration {
 	if l.graceful() && server.running != nil {
 		return server.running.startedAt
