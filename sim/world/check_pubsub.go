@@ -13,7 +13,7 @@ import (
 // Other messages may or may not be delivered. The rules are:
 //
 //  1. No message is delivered twice on one connection. Nor is it delivered both before a restart and to
-//     a subscriber that arrives afterward (see messages.lastRestart).
+//     a subscriber that arrives afterward (see message.predates).
 //  2. No message is delivered from a script or transaction that did not commit, or from a failed
 //     attempt to run one.
 //  3. Messages are delivered in the order in which their connection sent them, and in the order of
@@ -58,11 +58,13 @@ func (s *subscription) isOwed(m *message) bool {
 	return m.ackedAt != 0 && m.sentAt > s.confirmedAt && m.sharded == s.sharded
 }
 
-// predates reports whether m was delivered before the restart that preceded s. A message that is neither
-// logged nor acknowledged does not count, because a router may still be sending it.
+// predates reports whether m was delivered before a restart that preceded s. A restart of the subscriber's
+// own node counts if m had been acknowledged. Otherwise m may still have been on its way, so only a restart
+// of all nodes counts, and only for a logged message, because a router may still be sending any other.
 func (m *message) predates(s *subscription) bool {
+	wasAcknowledged := m.ackedAt != 0 && m.ackedAt < s.serverStartedAt
 	isSettled := m.list != "" || (m.ackedAt != 0 && m.ackedAt < s.beganAt)
-	return isSettled && m.seenAt != 0 && m.seenAt < s.restartedAt
+	return wasAcknowledged || (isSettled && m.seenAt != 0 && m.seenAt < s.allRestartedAt)
 }
 
 func (s *subscription) indexOf(m *message) int {
@@ -131,7 +133,7 @@ func (s *subscription) violation(m *message) string {
 	case slices.ContainsFunc(s.got[i+1:], func(d delivery) bool { return d.message == m }):
 		return fmt.Sprintf("1, no duplicate: %v arrived twice", m)
 	case m.predates(s):
-		return fmt.Sprintf("1, no duplicate: %v was delivered at %v, and again after a restart", m, m.seenAt)
+		return fmt.Sprintf("1, no duplicate: %v was first delivered at %v, and arrived after a restart", m, m.seenAt)
 	case m.list != "" && m.position == 0:
 		return fmt.Sprintf("2, only committed: %v arrived, but its write is not in %s", m, m.list)
 	case s.got[i].announced != 0 && s.got[i].announced != m.position:

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math/rand"
 	"net"
-	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb"
@@ -80,9 +79,6 @@ func (m *machine) start() {
 	m.w.result.Figures.NodeStarts++
 	proc := &processRun{goroutines: seeded.NewMachine(), network: m.w.net.Start(m.address)}
 	proc.startedAt = m.w.rec.Now()
-	if !slices.ContainsFunc(m.w.machines, func(other *machine) bool { return other.running != nil }) {
-		m.w.coldStartAt = proc.startedAt
-	}
 	proc.standalone = m.startsStandalone()
 	m.running = proc
 	m.w.workloads.logins.tryAtStart(m)

@@ -58,7 +58,8 @@ type subscription struct {
 	server               *machine
 	sharded, open        bool
 	beganAt, confirmedAt time.Duration
-	restartedAt          time.Duration   // see messages.lastRestart
+	serverStartedAt      time.Duration   // when its node started; for a router, see allRestartedAt
+	allRestartedAt       time.Duration   // see messages.oldestStart
 	leftAt               time.Duration   // when the subscriber closed the connection itself, or zero
 	repliedAt            time.Duration   // when it last received the reply to a script, or zero
 	calmAt               time.Duration   // the last tick at which the cluster was still healthy
@@ -298,7 +299,14 @@ func (l *messages) listen(ctx, request context.Context, u *user, server *machine
 		command = []string{"subscribe", "news"}
 	}
 	s := &subscription{server: server, sharded: command[0] == "ssubscribe", beganAt: l.w.rec.Now()}
-	s.restartedAt = l.lastRestart(server)
+	s.allRestartedAt = l.oldestStart()
+	s.serverStartedAt = s.allRestartedAt
+	if server != l.router && server.running != nil {
+		s.serverStartedAt = server.running.startedAt
+	}
+	if l.graceful() {
+		s.allRestartedAt = s.serverStartedAt // without faults, no message is forgotten before it has spread
+	}
 	sendsScripts := c.port != clusterPort && u.rng.IntN(8) == 0
 	if sendsScripts && c.do(request, "hello", "3").Outcome != lincheck.OK {
 		return
@@ -351,14 +359,15 @@ func (l *messages) listen(ctx, request context.Context, u *user, server *machine
 	}
 }
 
-// lastRestart returns the time of the restart across which no message may be repeated to a new subscriber
-// on server. After a fault, there must have been a moment when no node was running. Otherwise a node may
-// have kept a message or copied it from another, and may send it after the others have forgotten it.
-func (l *messages) lastRestart(server *machine) time.Duration {
-	if l.graceful() && server.running != nil {
-		return server.running.startedAt
+// oldestStart returns the time at which the longest-running node started. All nodes have restarted since.
+func (l *messages) oldestStart() time.Duration {
+	oldest := l.w.rec.Now()
+	for _, m := range l.w.machines {
+		if m.running != nil {
+			oldest = min(oldest, m.running.startedAt)
+		}
 	}
-	return l.w.coldStartAt
+	return oldest
 }
 
 // overlapScripts sends scripts for longer than calmSilenceLimit, so quickly that the connection

@@ -35,9 +35,8 @@ type World struct {
 	result         *Result
 	replicaChecker *replicaChecker
 	faultsEnded    bool
-	coldStartAt    time.Duration // when a node last started while no other node was running
-	disturbed      bool          // whether there has been any fault
-	buffersRanOut  bool          // whether a server has closed a connection because of buffer-limit
+	disturbed      bool // whether there has been any fault
+	buffersRanOut  bool // whether a server has closed a connection because of buffer-limit
 
 	workloads workloads
 	skew      skew

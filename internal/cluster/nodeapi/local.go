@@ -79,6 +79,8 @@ type State interface {
 	// Now returns the node's current time in Unix milliseconds.
 	Now() int64
 	Ready() bool
+	// HasRestarted reports whether an earlier process has used the node's data directory.
+	HasRestarted() bool
 	Clustered() bool
 	// Isolated reports whether the node has not found a leader since startup, and has therefore not
 	// received any newer data.
@@ -116,8 +118,9 @@ type State interface {
 type Announcer interface {
 	// Applied is called with an entry's encoded wire.Announcement, which it must not retain. It
 	// returns an error if the announcement is invalid. inherited is set if the entry's commit may have
-	// begun before this node started, so that its messages may already have been delivered.
-	Applied(partition int, index, term uint64, announcement []byte, inherited bool) error
+	// begun before this node started, so that its messages may already have been delivered. age is the
+	// time since that commit began, according to the log's timestamps.
+	Applied(partition int, index, term uint64, announcement []byte, inherited bool, age time.Duration) error
 	// Split is called when a partition is split. Later writes to some of the parent's keys will
 	// appear in the child's log.
 	Split(parent, child int)

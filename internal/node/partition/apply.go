@@ -127,6 +127,12 @@ func (m *machine) ClientError(err error) error {
 	return NoLeaderError(m.p.Number)
 }
 
+// A logMoment is the term and the log time, in Unix milliseconds, at which an entry was created.
+type logMoment struct {
+	term      uint64
+	timestamp int64
+}
+
 // apply applies an entry to p. If the entry splits p, f describes the new partition, and otherwise
 // it is nil. The caller must hold p.mu or have exclusive access to p.
 //
@@ -144,11 +150,13 @@ func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (
 	if announcement := p.group.TakeAnnouncement(); announcement != nil && p.set.announcer != nil {
 		// Another partition may have finished a transaction, and sent its messages, at any time since
 		// this one prepared it.
-		began := term
+		began := logMoment{term, p.group.Timestamp()}
 		if isTransaction && p.prepared.Pending() != nil {
-			began = p.preparedTerm
+			began = p.lastPrepare
 		}
-		err = cmp.Or(err, p.set.announcer.Applied(p.Number, index, term, announcement, p.raft.isInherited(began)))
+		inherited := p.raft.isInherited(began.term)
+		age := time.Duration(p.set.Now()-began.timestamp) * time.Millisecond
+		err = cmp.Or(err, p.set.announcer.Applied(p.Number, index, term, announcement, inherited, age))
 	}
 	if f != nil && p.set.announcer != nil {
 		p.set.announcer.Split(p.Number, f.Into)
@@ -161,7 +169,7 @@ func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (
 	// transaction message may also have changed the locked keys, so publish them to readers.
 	if isTransaction {
 		if p.group.Locks() != p.prepared.Pending() {
-			p.preparedTerm = term
+			p.lastPrepare = logMoment{term, p.group.Timestamp()}
 		}
 		if id := p.group.Barrier(); !id.IsZero() && p.raft.Leads() && !p.replacing {
 			p.set.AtBarrier(id, p.backupView())

@@ -127,6 +127,8 @@ const (
 	RecordTableEnds               // last record of a server's full subscription table
 	RecordForRouters              // only for routers; sent by release 0.5.0, for a PUBLISH to each node
 	RecordAfterLoss               // earlier messages were lost, so subscribers must be disconnected
+	RecordMayBeOld                // a node pulled it after a long time out of touch; requires cluster version 6
+	RecordMayOvertake             // After may omit a record that a restarted node forgot; requires cluster version 6
 )
 
 // Record is one element of a server's stream. It carries messages or subscription changes, or it
@@ -161,17 +163,19 @@ func (r *Record) code(c *codec) {
 	codeList(c, &r.Subscriptions)
 }
 
-// Values for Exchange.Flags. ExchangeGap and ExchangeHasTable are set in replies, ExchangeMembers in
-// both directions, and the others in requests.
+// Values for Exchange.Flags. ExchangeGap, ExchangeHasTable and ExchangeRestarted are set in replies,
+// ExchangeMembers in both directions, and the others in requests.
 const (
-	ExchangeStatus   = 1 << iota // also return Entries and Applied
-	ExchangePull                 // return the records that follow Have
-	ExchangeWait                 // if there are no such records, wait briefly for some
-	ExchangeFilter               // omit records that match none of the sender's subscriptions
-	ExchangeGap                  // some of the records that follow Have are no longer stored
-	ExchangeHasTable             // the node has the requester's subscription table
-	ExchangeMembers              // Members is present
-	ExchangeNeeded               // the sender's subscribers depend on this node
+	ExchangeStatus    = 1 << iota // also return Entries and Applied
+	ExchangePull                  // return the records that follow Have
+	ExchangeWait                  // if there are no such records, wait briefly for some
+	ExchangeFilter                // omit records that match none of the sender's subscriptions
+	ExchangeGap                   // some of the records that follow Have are no longer stored
+	ExchangeHasTable              // the node has the requester's subscription table
+	ExchangeMembers               // Members is present
+	ExchangeNeeded                // the sender's subscribers depend on this node
+	ExchangeUptime                // also return UptimeMs, if the node has restarted; requires cluster version 6
+	ExchangeRestarted             // UptimeMs is present
 )
 
 // Members lists the nodes that count toward a majority, as of a topology epoch. An Epoch of zero
@@ -211,6 +215,7 @@ type Exchange struct {
 	Applied   []EntryPosition // for each partition, the Record.Entry that follows the node's applied log entries
 	Queued    []EntryPosition // for each partition, the first Record.Entry that the node has applied but not received
 	Receivers []Count         // for each record in the request, the subscriber count of its first message
+	UptimeMs  uint64          // time since the node restarted, and thereby forgot its records
 }
 
 // Count is an integer that can be encoded as a list element.
@@ -229,6 +234,9 @@ func (e *Exchange) code(c *codec) {
 	codeList(c, &e.Receivers)
 	if e.Flags&ExchangeMembers != 0 {
 		e.Members.code(c)
+	}
+	if e.Flags&ExchangeRestarted != 0 {
+		c.numbers(&e.UptimeMs)
 	}
 }
 

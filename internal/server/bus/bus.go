@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/threshold"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -52,6 +53,10 @@ type Options struct {
 	// Router is set if the server is a router rather than a node. Standalone is set for a node that
 	// is not part of a cluster.
 	Router, Standalone bool
+	// Restarted is set if an earlier process may have acknowledged records under this node's ID.
+	Restarted bool
+	// Version returns the cluster version.
+	Version func() clusterversion.Version
 	// Buffers is the budget that the memory of queues and tables is charged to.
 	Buffers *budget.Budget
 	// Starting reports whether the node is still waiting to learn about its cluster. The bus does
@@ -146,6 +151,12 @@ type Bus struct {
 	// subscribers and are discarded. A node that has restarted may send such messages again, because
 	// it replays its log.
 	firstEntries logPositions
+	// earlierRecords holds the records that the nodes had reported by then, which predate the
+	// subscribers too.
+	earlierRecords vector
+	// waryUntil is the time until which a pulled record may be old without being listed there (see
+	// Bus.mayBeOld).
+	waryUntil time.Duration
 	// syncedAt is the last time at which the server is known to have been in sync. Every record
 	// that was complete before then has been delivered here.
 	syncedAt time.Duration
@@ -188,6 +199,7 @@ func New(o Options) *Bus {
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.startedAt = b.lastTick
 	b.firstEntries = logPositions{}
+	b.earlierRecords = vector{}
 	b.epoch = o.Epoch()
 	b.history.init()
 	b.outbox.busyCopies = threshold.Vary(defaultBusyCopies)
@@ -428,6 +440,7 @@ func (b *Bus) resync() {
 	b.open = false
 	b.listenSince = b.now
 	clear(b.firstEntries)
+	clear(b.earlierRecords)
 	// A router can outlive its nodes, whose logs may then start again from an earlier position.
 	if b.o.Router {
 		clear(b.history.entries)

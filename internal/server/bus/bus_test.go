@@ -432,7 +432,7 @@ func FuzzServe(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newCluster(t, 1, 1, 0).servers[0]
-			_ = s.Applied(0, 1, 1, body, false)
+			_ = s.Applied(0, 1, 1, body, false, 0)
 			if reply, _, err := s.Serve(t.Context(), body); err == nil && new(wire.Exchange).Decode(reply) != nil {
 				t.Errorf("Serve returned a reply that cannot be decoded: %x", reply)
 			}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -43,8 +44,6 @@ type cluster struct {
 	sent      int
 	index     uint64
 	confirmed []string
-	// beforeRestart holds the messages that were confirmed before all nodes last restarted.
-	beforeRestart []string
 	// turn is held while a numbered message is being published.
 	turn chan struct{}
 	// subscribers lists every subscriber whose subscription was confirmed.
@@ -63,6 +62,9 @@ type server struct {
 	readyAt time.Time
 	// applied holds the last applied log entry of each partition.
 	applied map[int]logEntry
+	// old holds the messages that were confirmed before the process started, or before it last
+	// disconnected a subscriber.
+	old []string
 }
 
 type logEntry struct{ index, term uint64 }
@@ -71,12 +73,13 @@ type committedEntry struct {
 	partition int
 	logEntry
 	wire.Announcement
+	at time.Time
 }
 
 // A subscriber listens to channel "c". It is owed the messages with numbers above after.
 type subscriber struct {
 	at, after    int
-	old          []string // the value of cluster.beforeRestart when it subscribed
+	forbidden    []string // the value of server.old when it subscribed
 	received     []string
 	disconnected bool
 }
@@ -117,9 +120,11 @@ func (c *cluster) intN(n int) int       { return locked(c, func() int { return c
 func (c *cluster) start(i int) {
 	s := &server{subscriber: &subscriber{disconnected: true}, applied: map[int]logEntry{}}
 	s.Bus = New(Options{
-		Router:  i >= c.nodes,
-		Buffers: budget.New(func() int64 { return bufferBytes }),
-		Epoch:   context.Background,
+		Router:    i >= c.nodes,
+		Restarted: c.server(i) != nil,
+		Version:   func() clusterversion.Version { return clusterversion.Newest },
+		Buffers:   budget.New(func() int64 { return bufferBytes }),
+		Epoch:     context.Background,
 		Starting: func() bool {
 			if locked(c, func() bool { return s.frozen }) {
 				c.awaitResume(s)
@@ -168,10 +173,8 @@ func (c *cluster) start(i int) {
 		Disconnect: func() {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			if !s.disconnected {
-				go s.Unsubscribe(wire.KindChannel, "c")
-			}
-			s.disconnected = true
+			s.leave()
+			s.old = c.confirmed
 		},
 	})
 	if c.intN(2) == 0 {
@@ -181,6 +184,7 @@ func (c *cluster) start(i int) {
 	old := c.server(i)
 	c.mu.Lock()
 	c.servers[i] = s
+	s.old = c.confirmed
 	c.mu.Unlock()
 	if old != nil {
 		old.o.Disconnect()
@@ -244,6 +248,13 @@ func (c *cluster) cutLinks(target int, others ...int) {
 	}
 }
 
+func (c *cluster) restoreLink(a, b int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.cut, [2]int{a, b})
+	delete(c.cut, [2]int{b, a})
+}
+
 func (c *cluster) refuseFor(d time.Duration, from, to int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -273,20 +284,38 @@ func (c *cluster) heal() {
 // and waits for confirmation.
 func (c *cluster) subscribe(servers ...int) {
 	for _, i := range servers {
-		s := c.server(i)
-		if !locked(c, func() bool { return s.disconnected }) {
-			continue
-		}
-		locked(c, func() bool { s.subscriber = &subscriber{at: i, old: c.beforeRestart}; return true })
-		s.Subscribe(wire.KindChannel, "c")
-		if _, err := Wait(c.t.Context(), s.Confirm); err != nil {
+		if err := c.trySubscribe(i); err != nil {
 			c.t.Errorf("subscribing at server %d: %v", i, err)
 		}
-		c.mu.Lock()
-		s.after = c.sent
-		c.subscribers = append(c.subscribers, s.subscriber)
-		c.mu.Unlock()
 	}
+}
+
+// trySubscribe is like subscribe, but the subscriber leaves if it receives an error.
+func (c *cluster) trySubscribe(i int) error {
+	s := c.server(i)
+	if !locked(c, func() bool { return s.disconnected }) {
+		return nil
+	}
+	locked(c, func() bool { s.subscriber = &subscriber{at: i, forbidden: s.old}; return true })
+	s.Subscribe(wire.KindChannel, "c")
+	_, err := Wait(c.t.Context(), s.Confirm)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil {
+		s.leave()
+		return err
+	}
+	s.after = c.sent
+	c.subscribers = append(c.subscribers, s.subscriber)
+	return nil
+}
+
+// leave removes the server's subscriber, if it has one. The caller must hold cluster.mu.
+func (s *server) leave() {
+	if !s.disconnected {
+		go s.Unsubscribe(wire.KindChannel, "c")
+	}
+	s.disconnected = true
 }
 
 func message(payload string) wire.Message {
@@ -318,14 +347,14 @@ func (c *cluster) apply(partition int, index uint64, a wire.Announcement, payloa
 	a.Messages = []wire.Message{message(payload)}
 	term := locked(c, func() uint64 { return c.term })
 	for _, i := range nodes {
-		c.applyAt(i, committedEntry{partition, logEntry{index, term}, a}, false)
+		c.applyAt(i, committedEntry{partition, logEntry{index, term}, a, time.Now()}, false)
 	}
 }
 
 func (c *cluster) applyAt(node int, e committedEntry, inherited bool) {
 	s := c.server(node)
 	locked(c, func() bool { s.applied[e.partition] = e.logEntry; return true })
-	if err := s.Applied(e.partition, e.index, e.term, e.Append(nil), inherited); err != nil {
+	if err := s.Applied(e.partition, e.index, e.term, e.Append(nil), inherited, time.Since(e.at)); err != nil {
 		c.t.Errorf("Applied: %v", err)
 	}
 }

@@ -59,8 +59,8 @@
 //
 // As a receiver, a server is in one of three states. Only an open server confirms subscriptions,
 // so only an open server owes messages to anyone. In the other states it may skip any record.
-// Before it opens, it also asks the nodes which log entries predate its subscribers. It needs replies
-// from a majority, and waits up to lagTimeout for the others (see Bus.knowsFirstEntries).
+// Before it opens, it also asks the nodes which records and log entries predate its subscribers. It needs
+// replies from a majority, and waits up to lagTimeout for the others (see Bus.knowsFirstEntries).
 //
 //	         SUBSCRIBE                   in sync
 //	idle ───────────────▶ catching up ───────────▶ open
@@ -86,6 +86,7 @@
 //	a new record     the previous round           holdTime        it is pushed anyway
 //	a record         one node's acknowledgment    lagTimeout      that node is lagging
 //	a record         a majority                   requestTimeout  the sender is isolated
+//	a fence          restarted nodes to age       restartGrace    it completes
 //	a waiter         its condition                requestTimeout  ErrUnconfirmed
 //	a push           its dependencies             dependencyWait  it is rejected and sent again
 //	a long poll      a message                    pullWait        an empty reply
@@ -111,8 +112,8 @@
 //
 // A server that was isolated can be several changes behind, so that its majorities no longer overlap
 // the current ones. Each request therefore states the age of the sender's list. A node that knows a
-// newer list includes it in the reply, and the sender adopts it before it counts that reply. Decision
-// 0172 explains why every outdated majority contains such a node.
+// newer list includes it in the reply, and the sender adopts it before it counts that reply.
+// docs/design/membership.md explains why every outdated majority contains such a node.
 //
 // # Messages from scripts and transactions
 //
@@ -129,8 +130,21 @@
 // they become a loss on the servers that can tell neither that they have delivered the entry nor that
 // it predates their subscribers.
 //
-// A node that kept running cannot tell that restarted nodes have forgotten a record or an entry. It may
-// send either to servers that opened without hearing from it. docs/consistency.md lists this limitation.
+// # Restarts
+//
+// A node that restarts forgets the records that it has acknowledged, so a majority may no longer know a
+// complete record that some unreachable node still holds. From cluster version 6, nodes report when they
+// restarted, and a set of nodes is trusted only for as long as a quorum of them has been running. Four
+// rules follow from that (restarts.go):
+//
+//   - A fence waits until its nodes have been running for restartGrace. By then, every server that lacks
+//     a forgotten record rejects pushes, because it is out of sync.
+//   - Such a server may still pull. The record after a doubtful fence is therefore flagged, and the server
+//     holds it back unless it knows that no node has restarted.
+//   - A server that opened without hearing from some node cannot date that node's records. If it has to
+//     pull one of their messages, directly or through another node, it declares a loss.
+//   - A replica treats an entry that is older than the memory of its fence like an entry from before its
+//     own start.
 //
 // # Subscriptions
 //

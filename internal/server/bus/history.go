@@ -223,7 +223,7 @@ func (b *Bus) accept(r *wire.Record, silently bool) {
 		b.handleLoss()
 	}
 	isForOthers := r.Flags&wire.RecordForRouters != 0 && !b.o.Router
-	if !isDuplicate && !isForOthers && !silently {
+	if !isDuplicate && !isForOthers && !silently && !b.isEarlier(r) {
 		for i := range r.Messages {
 			b.o.Deliver(&r.Messages[i])
 		}
@@ -346,6 +346,7 @@ func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position ui
 		out.Entries = slices.Collect(maps.Values(b.history.entries))
 		out.Applied = b.appliedEntries()
 	}
+	b.reportUptime(&in, &out)
 	b.unlock()
 	if err := b.passOnMembers(ctx, &in, &out); err != nil {
 		return nil, 0, err

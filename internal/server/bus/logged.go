@@ -90,8 +90,10 @@ type inboxEntry struct {
 	partition   int
 	index, term uint64
 	inherited   bool
-	parent      *int // set instead of Announcement if a split created the partition
-	skipped     bool // set instead of Announcement if a snapshot was installed
+	// See the fields of chunk.
+	appliedAt, createdAt time.Time
+	parent               *int // set instead of Announcement if a split created the partition
+	skipped              bool // set instead of Announcement if a snapshot was installed
 	wire.Announcement
 }
 
@@ -143,6 +145,9 @@ type chunk struct {
 	record wire.Record
 	bytes  int // the size of record, including its shared payload
 	at     time.Duration
+	// appliedAt and createdAt are the real times at which this node applied the entry, and at which the
+	// commit began according to the log's timestamps.
+	appliedAt, createdAt time.Time
 	// fence is the number of the first fence (see Bus.fence) that started after the client sent its
 	// request. The chunk is not sent until that fence is complete, which orders it after the
 	// client's earlier messages.
@@ -180,9 +185,12 @@ func (b *Bus) Expect(token uint64) {
 
 // Applied queues the messages of a log entry that this node has just applied. announcement is an
 // encoded wire.Announcement. inherited is set if the messages may have been delivered before this
-// node started. Applied copies announcement and does not block.
-func (b *Bus) Applied(partition int, index, term uint64, announcement []byte, inherited bool) error {
+// node started, and age is the time since the commit began. Applied copies announcement and does not
+// block.
+func (b *Bus) Applied(partition int, index, term uint64, announcement []byte, inherited bool, age time.Duration) error {
 	a := inboxEntry{partition: partition, index: index, term: term, inherited: inherited}
+	a.appliedAt = time.Now()
+	a.createdAt = a.appliedAt.Add(-age)
 	if err := a.Decode(bytes.Clone(announcement)); err != nil {
 		return err
 	}
@@ -299,6 +307,8 @@ func (b *Bus) enqueue(a *inboxEntry) {
 		r.Entry = entryPosition(a.partition, a.index, a.term)
 		r.Entry.Seq += uint64(i)
 		c := &chunk{record: r, bytes: sizeOf(&r), at: b.now, fence: fence, followsGap: q.endsInGap}
+		c.appliedAt = a.appliedAt
+		c.createdAt = a.createdAt
 		q.endsInGap = false
 		if i == 0 && a.Parts > 1 {
 			c.ownMark = a.Token + 1 + a.Part
@@ -378,13 +388,14 @@ func (qs *queues) newest() (chunks []*chunk) {
 	return chunks
 }
 
-// rewind marks all queued chunks as unsent, so that they are sent again.
-func (qs *queues) rewind() {
+// rewind marks all queued chunks as unsent, so that they are sent again after the given fence.
+func (qs *queues) rewind(fence uint64) {
 	for _, q := range qs.byPartition {
 		q.sent = 0
 		q.awaited = wire.EntryPosition{}
 		for _, c := range q.chunks {
 			c.dispatched = false
+			c.fence = fence
 		}
 	}
 }
@@ -467,6 +478,10 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 	}
 	if c.ownMark != 0 && !b.hasMark(c.ownMark) {
 		b.add(wire.Record{Mark: c.ownMark})
+	}
+	if !c.inherited && b.mayBeForgotten(c) {
+		c.inherited = true
+		b.replaceWithLoss(c)
 	}
 	r := c.record
 	if b.hasMark(r.Mark) { // another partition has already sent the messages

@@ -64,7 +64,7 @@ func TestApplied_AnInheritedMessageIsSentByAnotherReplicaOrBecomesALoss(t *testi
 		c.subscribe(4, 5)
 		inherit := func(index uint64, payload string) wire.Announcement {
 			a := wire.Announcement{Token: index << 20, Parts: 1, Messages: []wire.Message{message(payload)}}
-			c.applyAt(0, committedEntry{0, logEntry{index, 1}, a}, true)
+			c.applyAt(0, committedEntry{0, logEntry{index, 1}, a, time.Now()}, true)
 			return a
 		}
 		c.apply(0, 7, inherit(7, "owed"), "owed", 1)

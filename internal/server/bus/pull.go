@@ -30,9 +30,12 @@ func (b *Bus) pullNow() {
 
 // mayPull reports whether p is a usable source of records. A node that has restarted may have lost
 // messages that precede the ones that it has now, so the other nodes must first confirm that this
-// server has not missed any.
+// server has not missed any. A pull from an unheard node may cause a loss (see Bus.mayBeOld), so the
+// other nodes get staleTimeout to supply its records.
 func (b *Bus) mayPull(p *peer) bool {
-	return !p.failing && !(b.needsAll() && p.restartedAt > b.syncedAt)
+	isLastResort := p.status != nil && b.now-p.statusReceivedAt > staleTimeout
+	isDoubtful := p.restartedAt > b.syncedAt || (p.isUnheard && !isLastResort)
+	return !p.failing && !(b.needsAll() && isDoubtful)
 }
 
 // poll sends p a heartbeat or a pull for missing records, depending on flags.
@@ -97,12 +100,20 @@ func (b *Bus) pull(p *peer, flags uint64, done func()) {
 // pull to get back in sync, but cannot rely on a single node. That node may have been lagging while
 // a majority confirmed a message and then restarted, in which case its later records do not depend
 // on the lost message. The server therefore waits until a quorum of the nodes is known to have kept
-// running until the reply arrived.
+// running until the reply arrived. If a sender has warned that its record may lack a dependency, even a
+// single restart matters, so all nodes must have kept running.
 func (b *Bus) mayDeliver(r *pullReply) bool {
 	keptRunning := func(p *peer) bool {
 		return p.restartedAt <= b.syncedAt && (p == r.from || p.aliveAt >= r.receivedAt)
 	}
-	return len(r.Records) == 0 || !b.mayHaveGap() || b.countNodes(keptRunning) >= b.quorum()
+	if len(r.Records) == 0 || !b.mayHaveGap() {
+		return true
+	}
+	needed := b.quorum()
+	if slices.ContainsFunc(r.Records, func(r wire.Record) bool { return r.Flags&wire.RecordMayOvertake != 0 }) {
+		needed = b.nodeCount()
+	}
+	return b.countNodes(keptRunning) >= needed
 }
 
 // releaseHeld delivers the held reply once that is safe. The wait ends after lossTimeout at the
@@ -121,9 +132,14 @@ func (b *Bus) deliverPulled(r *pullReply) {
 		return
 	}
 	for i := range r.Records {
+		record := &r.Records[i]
+		if b.mayBeOld(record, r.from) {
+			b.handleLoss()
+		}
+		b.flagIfDelayed(record, r.from)
 		// A server that is still catching up for its first subscriber must not deliver old messages
 		// to it.
-		b.accept(&r.Records[i], !b.open)
+		b.accept(record, !b.open)
 	}
 	for _, position := range r.Through {
 		b.advance(position)

@@ -82,7 +82,7 @@ func (c *cluster) checkSubscribers() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range c.subscribers {
-		if i := slices.IndexFunc(s.received, func(m string) bool { return slices.Contains(s.old, m) }); i >= 0 {
+		if i := slices.IndexFunc(s.received, func(m string) bool { return slices.Contains(s.forbidden, m) }); i >= 0 {
 			c.t.Errorf("a subscriber at server %d received the old message %s", s.at, s.received[i])
 		}
 		want := slices.DeleteFunc(slices.Clone(c.confirmed), func(m string) bool {
@@ -334,7 +334,7 @@ func (c *cluster) commit(s *server, first int, token uint64, payload string) err
 	}
 	parts := 1 + c.intN(2)*c.intN(partitions)
 	for part := range parts {
-		e := committedEntry{partition: (first + part) % partitions}
+		e := committedEntry{partition: (first + part) % partitions, at: time.Now()}
 		e.Announcement = wire.Announcement{Token: token, Part: uint64(part), Parts: uint64(parts)}
 		e.Messages = []wire.Message{message(payload)}
 		c.mu.Lock()
@@ -359,7 +359,6 @@ func (c *cluster) restartAll() {
 	}
 	c.mu.Lock()
 	c.term++
-	c.beforeRestart = c.confirmed
 	log := c.log
 	c.mu.Unlock()
 	replay := func(entries []committedEntry) {

@@ -23,6 +23,10 @@ func (b *Bus) checkSync() {
 			p.syncedAt = p.statusAt
 			p.gapAt = 0
 			p.status = nil
+			p.isUnheard = false
+		}
+		if p.isUnheard {
+			b.waryUntil = b.now + staleTimeout
 		}
 	}
 	quorum := b.quorum()
@@ -54,9 +58,13 @@ func (b *Bus) checkSync() {
 		b.openFor = 0
 		b.timedOut = false
 		b.firstEntries.merge(b.appliedEntries()...)
+		b.waryUntil = 0
 		for _, p := range b.peers.all {
-			// Do not wait a second time, for the subscription's record, for a node that has not replied.
-			p.lagging = p.lagging || p.positionsAt < b.listenSince
+			p.isUnheard = p.positionsAt < b.listenSince
+			if p.isUnheard {
+				b.waryUntil = b.now + staleTimeout
+				p.lagging = true // do not wait for it a second time, for the subscription's record
+			}
 		}
 		b.forgetLostRecords()
 	case !b.open:
@@ -81,12 +89,16 @@ func (b *Bus) knowsFirstEntries() bool {
 	isAwaited := func(p *peer) bool {
 		return !reported(p) && !p.failing && !p.lagging && b.now-b.listenSince < lagTimeout
 	}
-	return b.countNodes(reported) >= b.majority() && !slices.ContainsFunc(b.peers.all, isAwaited)
+	reports := b.countNodes(reported)
+	if reports < b.majority() || slices.ContainsFunc(b.peers.all, isAwaited) {
+		return false
+	}
+	return reports == b.nodeCount() || b.isPastGrace(b.rememberedSince(reported))
 }
 
 // needsRemainingNodes reports whether so many nodes are unusable that this server would have to
 // disconnect its subscribers if one more node stopped.
 func (b *Bus) needsRemainingNodes() bool {
-	usable := b.countNodes(b.mayPull)
+	usable := b.countNodes(func(p *peer) bool { return b.mayPull(p) && b.isPastGrace(p.bootedAt) })
 	return b.needsAll() && usable < b.nodeCount() && usable <= b.majority()
 }

@@ -227,7 +227,7 @@ func (t *table) wants(r *wire.Record) bool {
 			return true
 		}
 	}
-	return r.Flags&wire.RecordAfterLoss != 0
+	return r.Flags&(wire.RecordAfterLoss|wire.RecordMayOvertake) != 0
 }
 
 // gainsTopic reports whether changes subscribe to a topic that t lacks. t may be nil.

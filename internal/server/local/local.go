@@ -84,6 +84,7 @@ type slotState interface {
 	IsStandby() bool
 	Slots() *atomic.Pointer[ring.Table]
 	Observation() *store.Observation
+	HasRestarted() bool
 	SetAnnouncer(a nodeapi.Announcer)
 }
 
