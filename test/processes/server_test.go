@@ -41,9 +41,18 @@ type process struct {
 // It reads the server's addresses from the startup banner.
 func start(t *testing.T, path string, args ...string) *process {
 	t.Helper()
+	return startLoggingTo(t, nil, path, args...)
+}
+
+// startLoggingTo is like start, but connects standard error to the given file unless it is nil.
+func startLoggingTo(t *testing.T, stderr *os.File, path string, args ...string) *process {
+	t.Helper()
 	p := &process{exited: make(chan error, 1)}
 	p.cmd = exec.Command(path, append([]string{"--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0"}, args...)...)
 	p.cmd.Stderr = &p.stderr
+	if stderr != nil {
+		p.cmd.Stderr = stderr
+	}
 	stdout, err := p.cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)

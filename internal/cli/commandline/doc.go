@@ -17,6 +17,7 @@
 //   - The first signal starts a graceful shutdown, and a second signal terminates the process
 //     immediately. A signal that arrives within a second of the first is treated as a duplicate and
 //     ignored (see Stop).
+//   - A standard error that is blocked or closed neither stalls nor kills the process.
 //   - Passwords on the command line are erased from the process list at startup (see TakeArgs).
 //   - Arguments, environment variables, streams and signals are passed in (see Process) rather than
 //     read from globals, so that tests can substitute them.

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -52,11 +54,16 @@ func (p *Program[T]) Execute(root *cobra.Command, args []string) int {
 	root.SetIn(p.Stdin)
 	root.SetOut(p.Stdout)
 	root.SetErr(p.Stderr)
-	if err := root.Execute(); err != nil {
-		fmt.Fprintf(p.Stderr, "%s: %s\n", p.Table.Program, OneLine(HideURLCredentials(err.Error())))
-		return 1
+	defer p.Flush()
+	err := root.Execute()
+	if err == nil {
+		return 0
 	}
-	return 0
+	// A reader that has seen enough, as in "vega-server licenses | head", needs no message.
+	if write, ok := errors.AsType[*fs.PathError](err); !ok || !errors.Is(write, syscall.EPIPE) {
+		fmt.Fprintf(p.Stderr, "%s: %s\n", p.Table.Program, OneLine(HideURLCredentials(err.Error())))
+	}
+	return 1
 }
 
 // OneLine turns a multi-line error message into a single line by joining its lines with semicolons.

@@ -101,8 +101,12 @@ func NewLogger(w io.Writer, c *config.Server) (*slog.Logger, *slog.LevelVar) {
 	level := new(slog.LevelVar)
 	level.Set(config.SlogLevel(c.LogLevel))
 	opts := &slog.HandlerOptions{Level: level}
+	logger := slog.New(slog.NewTextHandler(w, opts))
 	if c.LogFormat == "json" {
-		return slog.New(slog.NewJSONHandler(w, opts)), level
+		logger = slog.New(slog.NewJSONHandler(w, opts))
 	}
-	return slog.New(slog.NewTextHandler(w, opts)), level
+	if queued, ok := w.(*queuedWriter); ok {
+		queued.logger.Store(logger)
+	}
+	return logger, level
 }

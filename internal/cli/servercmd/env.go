@@ -2,7 +2,6 @@ package servercmd
 
 import (
 	"context"
-	"io"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
@@ -19,8 +18,8 @@ type Env struct {
 	// Exit terminates the process immediately. It is called when it is unsafe for the server to
 	// continue, for example after a failed fsync.
 	Exit func(code int)
-	// Terminal reports whether w is a terminal.
-	Terminal func(w io.Writer) bool
+	// StderrIsTerminal reports whether standard error is a terminal.
+	StderrIsTerminal bool
 	// ReadPassword reads a line from the terminal without echoing it. It is nil if standard input
 	// is not a terminal.
 	ReadPassword func() (string, error)

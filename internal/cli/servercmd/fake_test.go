@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -129,9 +128,8 @@ func newTestEnv(args ...string) *testEnv {
 				return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
 			},
 		},
-		FS:       vfs.NewMem(),
-		Exit:     func(code int) { w.exits <- code },
-		Terminal: func(io.Writer) bool { return false },
+		FS:   vfs.NewMem(),
+		Exit: func(code int) { w.exits <- code },
 		Launch: func(c vegadb.Config) (Node, error) {
 			w.node.cfg = c
 			return w.node, nil

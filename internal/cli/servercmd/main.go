@@ -1,7 +1,6 @@
 package servercmd
 
 import (
-	"io"
 	"os"
 	"path/filepath"
 
@@ -22,10 +21,7 @@ func Main() int { return MainWith(vegadb.Launch) }
 func MainWith(launch func(vegadb.Config) (*vegadb.Node, error)) int {
 	env := &Env{
 		Process: commandline.OS(), Name: filepath.Base(os.Args[0]), FS: vfs.OS(), Exit: os.Exit,
-		Terminal: func(w io.Writer) bool {
-			f, ok := w.(*os.File)
-			return ok && term.IsTerminal(int(f.Fd()))
-		},
+		StderrIsTerminal: term.IsTerminal(int(os.Stderr.Fd())),
 		Launch: func(c vegadb.Config) (Node, error) {
 			if c.HasPeers() {
 				// On Linux, more timer slack lets the kernel combine wakeups, which reduces CPU

@@ -155,7 +155,7 @@ func (r *supervisor) loop(started time.Time) error {
 	defer cancel()
 	go func() { loaded <- r.node.WaitReady(ctx) }()
 
-	progress := newProgressLine(r.env.Stderr, r.env.Terminal(r.env.Stderr), r.logger)
+	progress := newProgressLine(r.env.Stderr, r.env.StderrIsTerminal, r.logger)
 	defer progress.end()
 	for _, sig := range r.earlySignals {
 		if stopped, err := r.handle(sig); stopped {
@@ -238,5 +238,6 @@ func (env *Env) fatal(err error) {
 		err = fmt.Errorf("stopped, because continuing could lose data: %w", err)
 	}
 	fmt.Fprintf(env.Stderr, "vega-server: %s\n", commandline.OneLine(err.Error()))
+	env.Flush()
 	env.Exit(1)
 }

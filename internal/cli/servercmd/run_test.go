@@ -2,7 +2,6 @@ package servercmd
 
 import (
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"strings"
@@ -332,7 +331,7 @@ func TestLoading_ShowsItsProgress(t *testing.T) {
 		w := newTestEnv()
 		// On a terminal, a progress bar is drawn (1 of 4 bytes here) and is erased once loading has
 		// finished.
-		w.Terminal = func(io.Writer) bool { return true }
+		w.StderrIsTerminal = true
 		w.node.progress = func() (int64, int64) { return 1, 4 }
 		done := w.start()
 		time.Sleep(3 * terminalInterval)
