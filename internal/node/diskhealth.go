@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/health"
@@ -28,14 +29,16 @@ const (
 	idlePeriod = time.Minute
 )
 
-// WatchDisk adds the disk's probes to monitor, and measures the free space until ctx is canceled. The
-// probes cannot do that themselves, because the measurement may block. The node must be ready.
+// WatchDisk adds the disk's probes to monitor, and measures the free space and looks for missing
+// files until ctx is canceled. The probes cannot do that themselves, because it may block. The node
+// must be ready.
 func (n *Node) WatchDisk(ctx context.Context, monitor *health.Monitor) {
 	if n.log == nil {
 		return
 	}
 	w := &diskWatcher{n: n, before: n.log.Stats()}
 	monitor.Add(w.probeSpace)
+	monitor.Add(w.probeFiles)
 	// Under a weaker policy, writes do not wait for a sync.
 	if n.opts.Durability == wal.Always {
 		monitor.Add(w.probeSpeed)
@@ -47,6 +50,7 @@ func (n *Node) WatchDisk(ctx context.Context, monitor *health.Monitor) {
 		case <-n.schedule.Next(health.Interval):
 		}
 		n.measureVolume()
+		w.missing.Store(n.snapshots.CheckFiles())
 	}
 }
 
@@ -87,10 +91,18 @@ type volume struct{ free, size uint64 }
 type diskWatcher struct {
 	n *Node
 
+	missing atomic.Value // the path of a missing file, or ""
+
 	// These fields are used only by probeSpeed.
 	before              stats.Log     // as of the last sample that saw a write
 	wait                time.Duration // the mean wait in that sample
 	firstSlow, lastSlow time.Time     // the current run of slow samples, or zero
+}
+
+func (w *diskWatcher) probeFiles(s *health.Sample) {
+	if path, _ := w.missing.Load().(string); path != "" {
+		s.Raise(health.FilesMissing, "has lost files of its data directory, such as %s", path)
+	}
 }
 
 func (w *diskWatcher) probeSpace(s *health.Sample) {

@@ -271,6 +271,14 @@ groups:
           summary: "{{ or $labels.server $labels.job }}: A write to a node's disk has not completed for more than a second."
           description: "Writes on that node wait or fail. Check the device, and what else is using it."
           runbook: docs/runbook.md#disk-stalled
+      - alert: VegaDBFilesMissing
+        expr: max by (job, server) (vegadb_health{check="files-missing"}) > 0
+        for: 0s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: Files of a running node's data directory were deleted or moved, and are not replaced yet."
+          description: "The node holds its data only in memory, and would lose it in a restart. Do not restart the node before you have followed the runbook."
+          runbook: docs/runbook.md#files-missing
       - alert: VegaDBWriteBacklog
         expr: max by (job, server) (vegadb_health{check="write-backlog"}) > 0
         for: 0s

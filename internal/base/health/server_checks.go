@@ -8,6 +8,7 @@ const (
 	PeerMemoryFull     Code = "peer-memory-full"
 	DiskFull           Code = "disk-full"
 	DiskStalled        Code = "disk-stalled"
+	FilesMissing       Code = "files-missing"
 	WriteBacklog       Code = "write-backlog"
 	BuffersFull        Code = "buffers-full"
 	WritesPaused       Code = "writes-paused"
@@ -61,6 +62,12 @@ var serverChecks = []Check{
 		Condition: "A write to a node's disk has not completed for more than a second.",
 		Effect:    "Writes on that node wait or fail.",
 		Remedy:    "Check the device, and what else is using it.",
+	},
+	{
+		Code: FilesMissing, Severity: Critical, Verdict: Degraded, Delay: briefly,
+		Condition: "Files of a running node's data directory were deleted or moved, and are not replaced yet.",
+		Effect:    "The node holds its data only in memory, and would lose it in a restart.",
+		Remedy:    "Do not restart the node before you have followed the runbook.",
 	},
 	{
 		Code: WriteBacklog, Severity: Critical, WriteCause: "backpressure", Delay: briefly,

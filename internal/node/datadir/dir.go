@@ -345,6 +345,15 @@ func (d *Dir) create(want Want) (err error) {
 
 func (d *Dir) file(name string) string { return filepath.Join(d.path, name) }
 
+// MissingManifest returns the path of the manifest if that file no longer exists, which usually
+// means that the whole directory was deleted, moved or unmounted. Otherwise, it returns "".
+func (d *Dir) MissingManifest() string {
+	if _, err := d.fs.Stat(d.file(manifestFile)); errors.Is(err, os.ErrNotExist) {
+		return d.file(manifestFile)
+	}
+	return ""
+}
+
 // Path returns the path of the directory.
 func (d *Dir) Path() string { return d.path }
 

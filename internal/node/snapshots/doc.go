@@ -5,7 +5,8 @@
 //   - [Store] manages the files. It tracks the index of each group's newest snapshot and the disk
 //     space that future snapshots will need.
 //   - [Scheduler] runs rounds, each of which writes snapshots and then truncates the log. It also
-//     erases deleted values from disk on request (erase.go).
+//     erases deleted values from disk on request (erase.go), and replaces files that were deleted
+//     while the node was running (missing.go).
 //   - [Sender] sends snapshots to replicas on other nodes.
 //   - [Receiver] receives and installs snapshots from other nodes.
 //

@@ -34,33 +34,43 @@ const (
 // erase runs a round that also erases deleted values. It returns the total size of the snapshots
 // that it wrote.
 func (s *Scheduler) erase(ctx context.Context) (bytes int64, err error) {
-	log := s.store.log
-	partitions := s.store.Partitions
-	upTo := partitions.Now() - s.History.Milliseconds()
+	upTo := s.store.Partitions.Now() - s.History.Milliseconds()
 	// Discard old stored replies and watched changes first, or they would end up in the new
 	// snapshots.
-	err = retryErase(ctx, "a leader has not discarded its old replies", func() (bool, error) {
+	err = retryStep(ctx, "a leader has not discarded its old replies", func() (bool, error) {
 		return s.dropCopies(ctx, upTo)
 	})
-	if err != nil {
-		return 0, err
+	if err == nil {
+		bytes, err = s.replaceLog(ctx, 0)
 	}
+	if err != nil {
+		return bytes, fmt.Errorf("deleted values were not erased because %w: run BGREWRITEAOF again when "+
+			"the cluster is healthy", err)
+	}
+	return bytes, s.store.recorder.Erase(upTo)
+}
+
+// replaceLog writes new snapshots, and deletes all older snapshots and all log segments that are in
+// use. It also deletes any prepared segments whose numbers are not above last. It returns the total
+// size of the snapshots that it wrote.
+func (s *Scheduler) replaceLog(ctx context.Context, last uint64) (bytes int64, err error) {
+	log := s.store.log
 	// Close the current segment, because only complete segments can be deleted.
 	var segment uint64
-	err = retryErase(ctx, "the log is busy", func() (_ bool, err error) {
+	err = retryStep(ctx, "the log is busy", func() (_ bool, err error) {
 		segment, err = log.EndSegment()
 		if errors.Is(err, wal.ErrBusy) {
 			return false, nil
 		}
-		return true, errors.Join(err, log.Sync(ctx))
+		return segment > last, errors.Join(err, log.Sync(ctx))
 	})
 	if err != nil {
 		return 0, err
 	}
 	// Write new snapshots and truncate the log, without retaining any of it for other replicas,
-	// until all segments that may contain old values are gone.
+	// until all of the old segments are gone.
 	t := s.truncator(forNobody)
-	err = retryErase(ctx, "a corrupt or lagging replica still needs the old log", func() (bool, error) {
+	err = retryStep(ctx, "a corrupt or lagging replica still needs the old log", func() (bool, error) {
 		size, err := t.writeAll(ctx, func(float64) {})
 		bytes += size
 		if err == nil {
@@ -75,7 +85,6 @@ func (s *Scheduler) erase(ctx context.Context) (bytes int64, err error) {
 	for _, group := range s.groups.list() {
 		err = errors.Join(err, s.store.prune(group, 1))
 	}
-	err = errors.Join(err, s.store.recorder.Erase(upTo))
 	// Pruning left only one snapshot. A replica without peers needs a second one as a fallback in
 	// case the first becomes corrupt.
 	for _, group := range s.groups.list() {
@@ -88,9 +97,9 @@ func (s *Scheduler) erase(ctx context.Context) (bytes int64, err error) {
 	return bytes, err
 }
 
-// retryErase calls step until it reports done or returns an error. If it runs out of attempts, it
+// retryStep calls step until it reports done or returns an error. If it runs out of attempts, it
 // returns an error that gives reason as the cause.
-func retryErase(ctx context.Context, reason string, step func() (done bool, err error)) error {
+func retryStep(ctx context.Context, reason string, step func() (done bool, err error)) error {
 	for range eraseAttempts {
 		if done, err := step(); done || err != nil {
 			return err
@@ -99,8 +108,7 @@ func retryErase(ctx context.Context, reason string, step func() (done bool, err 
 			return ctx.Err()
 		}
 	}
-	return fmt.Errorf("deleted values were not erased because %s: run BGREWRITEAOF again when the "+
-		"cluster is healthy", reason)
+	return errors.New(reason)
 }
 
 // dropCopies reports whether this node's replicas are free of stored replies and watched changes

@@ -93,7 +93,10 @@ func (s *Scheduler) due() bool {
 	if (s.LogHasGrown() || s.logFull()) && s.backoff.expired(now.UnixMilli()) {
 		return true
 	}
-	return s.store.recorder != nil && now.UnixMilli() >= s.backoff.untilMs && s.changeLogNeedsSnapshots(now)
+	if now.UnixMilli() < s.backoff.untilMs {
+		return false
+	}
+	return s.filesMissing.Load() || (s.store.recorder != nil && s.changeLogNeedsSnapshots(now))
 }
 
 // gapRoundInterval is the minimum interval between rounds that are triggered by a gap in the change

@@ -3,7 +3,9 @@ package snapshots
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
@@ -26,12 +28,14 @@ type SchedulerOptions struct {
 }
 
 // Scheduler runs rounds, each of which writes snapshots and then truncates the log. A round starts
-// on request, when the log has grown enough, when the disk is full, or when the change log needs
-// base snapshots. Scheduler implements nodeapi.Snapshots.
+// on request, when the log has grown enough, when the disk is full, when files are missing, or when
+// the change log needs base snapshots. Scheduler implements nodeapi.Snapshots.
 type Scheduler struct {
 	SchedulerOptions
 	store  *Store
 	groups *localGroups
+
+	filesMissing atomic.Bool // whether CheckFiles has found files that a round can replace
 
 	// The following fields are accessed only by the goroutine that executes Run.
 	backoff           roundBackoff
@@ -236,9 +240,12 @@ func (s *Scheduler) round(ctx context.Context) (err error) {
 	defer cancel()
 	waiters, mode := s.begin(cancel)
 	var bytes int64
-	if mode == forNobody {
+	switch err = s.replaceMissing(roundCtx); {
+	case err != nil:
+		err = fmt.Errorf("replace missing files: %w", err)
+	case mode == forNobody:
 		bytes, err = s.erase(roundCtx)
-	} else {
+	default:
 		bytes, err = s.truncator(mode).round(roundCtx, s.setProgress)
 	}
 	switch {
@@ -248,7 +255,7 @@ func (s *Scheduler) round(ctx context.Context) (err error) {
 	case roundCtx.Err() != nil:
 		err = ErrCanceled
 	default:
-		s.store.Logger.Error("snapshot failed; no data is lost because the log is retained", "err", err)
+		s.store.Logger.Error("snapshot failed, so the log is not truncated", "err", err)
 	}
 	s.finish(began, bytes, err)
 	for _, done := range waiters {

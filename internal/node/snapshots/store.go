@@ -152,7 +152,7 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 	state := &s.groups[partition.GroupID(p.Number)]
 	state.writing.Lock()
 	defer state.writing.Unlock()
-	m, view := s.capture(p, state.newest.Load())
+	m, view := s.capture(p, s.onDisk(partition.GroupID(p.Number)))
 	if view == nil {
 		return 0, nil
 	}
@@ -222,7 +222,7 @@ func (s *Store) WriteMeta(ctx context.Context) error {
 	state.writing.Lock()
 	defer state.writing.Unlock()
 	applied, encoded := s.Meta.SnapshotState()
-	if encoded == nil || applied.Index == state.newest.Load() {
+	if encoded == nil || applied.Index == s.onDisk(0) {
 		return nil
 	}
 	o := snapshot.WriteOptions{Now: s.Clock}

@@ -271,8 +271,9 @@ func (l *Log) zeroAhead() (worked bool, err error) {
 	// per descriptor. If the descriptor were shared, the sync below could consume an error that the
 	// writer needs to see, and the writer would then acknowledge lost data.
 	f, err := l.o.FS.OpenReadWrite(next.seg.name)
-	if syserr.Is(err, syserr.OutOfDescriptors) {
-		// Zeroing is optional, and the next write wakes this goroutine to try again.
+	if syserr.Is(err, syserr.OutOfDescriptors) || isNotExist(err) {
+		// Zeroing is optional, and the next write wakes this goroutine to try again. If the file was
+		// deleted, exiting would also destroy the data in memory, from which the owner can replace it.
 		return false, nil
 	}
 	if err != nil {

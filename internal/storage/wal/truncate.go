@@ -175,6 +175,19 @@ func (l *Log) TruncateBefore(first uint64) (removed int, err error) {
 	}
 }
 
+// LastMissing returns the path and the number of the newest segment whose file someone else has
+// deleted. The number is 0 if there is none.
+func (l *Log) LastMissing() (path string, number uint64) {
+	l.truncateMu.Lock()
+	defer l.truncateMu.Unlock()
+	for _, s := range slices.Backward(l.allSegments()) {
+		if _, err := l.o.FS.Stat(s.name); isNotExist(err) {
+			return s.name, s.number
+		}
+	}
+	return "", 0
+}
+
 // removeDurably deletes a segment file, if it exists, and syncs the directory.
 func (l *Log) removeDurably(path string) error {
 	if err := l.o.FS.Remove(path); err != nil && !isNotExist(err) {
