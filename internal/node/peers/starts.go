@@ -79,16 +79,24 @@ type Starts struct {
 	lastLifetime time.Duration
 
 	mu       sync.Mutex
-	frame    []byte                 // guarded by mu; the encoded durable history, or nil if unknown
-	file     startsFile             // guarded by mu
-	dirty    bool                   // guarded by mu; whether file has unsaved changes
-	rejected map[ring.NodeID]uint64 // guarded by mu; boot ID of each rolled-back peer
+	frame    []byte                    // guarded by mu; the encoded durable history, or nil if unknown
+	file     startsFile                // guarded by mu
+	dirty    bool                      // guarded by mu; whether file has unsaved changes
+	rejected map[ring.NodeID]rejection // guarded by mu
+}
+
+// A rejection identifies the latest process of a peer that turned out to be rolled back.
+type rejection struct {
+	boot uint64
+	// superseded is set once another process of that peer has presented a valid history. The peer then
+	// works, but the rejected process may still be running on a copy, and must stay out.
+	superseded bool
 }
 
 // NewStarts loads the starts file and registers the handler for FrameStarts. It must be called
 // before Network.Listen.
 func NewStarts(c Local, logEnd func() uint64) *Starts {
-	s := &Starts{Local: c, logEnd: logEnd, wake: make(chan struct{}, 1), rejected: map[ring.NodeID]uint64{}}
+	s := &Starts{Local: c, logEnd: logEnd, wake: make(chan struct{}, 1), rejected: map[ring.NodeID]rejection{}}
 	s.file.Seen = map[string]mark{}
 	if err := c.Dir.Load(datadir.StartsFile, &s.file); err != nil {
 		c.Logger.Warn("cannot read the startup history; a rollback to an old copy of a data directory "+
@@ -169,7 +177,9 @@ func (s *Starts) record(from ring.NodeID, body []byte) (missing mark) {
 	if known && !slices.ContainsFunc(history, func(m mark) bool { return m.includes(seen) }) {
 		return seen
 	}
-	delete(s.rejected, from) // the operator may have restored the correct directory
+	if r, ok := s.rejected[from]; ok {
+		s.rejected[from] = rejection{boot: r.boot, superseded: true}
+	}
 	if n := len(history); n > 0 && history[n-1] != seen {
 		s.file.Seen[from.String()] = history[n-1]
 		s.dirty = true
@@ -188,7 +198,7 @@ func (s *Starts) checkGreeting(from ring.NodeID, boot uint64, frame []byte) erro
 	if missing := s.record(from, frame[1:]); missing != (mark{}) && missing.Boot != boot {
 		s.Logger.Error("rejecting a peer that was rolled back to an old copy of its data directory", "peer", from)
 		s.mu.Lock()
-		s.rejected[from] = boot
+		s.rejected[from] = rejection{boot: boot}
 		s.mu.Unlock()
 	}
 	return s.admit(from, boot)
@@ -199,7 +209,7 @@ func (s *Starts) checkGreeting(from ring.NodeID, boot uint64, frame []byte) erro
 func (s *Starts) admit(node ring.NodeID, boot uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.rejected[node] != boot {
+	if s.rejected[node].boot != boot {
 		return nil
 	}
 	text := RolledBackText
@@ -213,7 +223,8 @@ func (s *Starts) admit(node ring.NodeID, boot uint64) error {
 func (s *Starts) rejects(node ring.NodeID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.rejected[node] != 0
+	r, ok := s.rejected[node]
+	return ok && !r.superseded
 }
 
 // Rejected records that a peer has rejected this node as rolled back, with text as the reason. From
@@ -258,8 +269,8 @@ func (s *Starts) RolledBackNodes() (ids []string) {
 	view := s.Meta.View()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for node := range s.rejected {
-		if view != nil && !view.Tombstoned(node) {
+	for node, r := range s.rejected {
+		if !r.superseded && view != nil && !view.Tombstoned(node) {
 			ids = append(ids, node.String())
 		}
 	}
