@@ -192,6 +192,14 @@ func TestStatus_CountsPendingMoves(t *testing.T) {
 	}
 }
 
+func TestStatus_KeysOfAnUnqueryableLeaderAreUnknown(t *testing.T) {
+	st := threeNodes()
+	st.Nodes[0].State = wire.NodeUnqueryable
+	if text := summary(&st); !strings.Contains(text, "an unknown number of keys") {
+		t.Errorf("summary counts keys although a leader has not reported its own:\n%s", text)
+	}
+}
+
 // summary returns the summary lines at the top of the status output.
 func summary(st *wire.ClusterStatus) string {
 	return newView(st).summaryText(layout{}, status.Evaluate(st))

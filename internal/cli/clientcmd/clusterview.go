@@ -49,7 +49,7 @@ func (v *view) summaryText(s layout, h status.Health) string {
 	allLed := true
 	for i := range st.Partitions {
 		keys += st.Partitions[i].Keys
-		allLed = allLed && st.Partitions[i].Leader != ""
+		allLed = allLed && !v.Down(st.Partitions[i].Leader)
 	}
 	for _, n := range st.Nodes {
 		if n.State != wire.NodeRemoved {

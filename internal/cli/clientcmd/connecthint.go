@@ -22,6 +22,14 @@ type rejectedConnection interface {
 	ServerIsFull() bool
 }
 
+// closedAfter is the rejectedConnection for Redis commands. It holds the error reply after which the
+// server closed a new connection.
+type closedAfter string
+
+func (e closedAfter) Error() string    { return string(e) }
+func (closedAfter) Unwrap() error      { return resp.ErrClosedByServer }
+func (closedAfter) ServerIsFull() bool { return false } // the reply has no code that would tell
+
 // refusalHint returns advice for a connection error that can only come from a running server, and ""
 // for any other error.
 func refusalHint(err error) string {

@@ -212,8 +212,14 @@ func (s *session) setupCommands() (commands [][]string) {
 // before AUTH, or by a server that is older or is not VegaDB. A reply saying that the port requires
 // TLS is also fatal, because the server then closes the connection.
 func sendSetup(conn *redis.Conn, commands [][]string) error {
+	var previous error // the error reply to the previous command
 	for _, words := range commands {
 		reply, err := conn.Do(words...)
+		closed := err != nil && reply.Err() == nil && !errors.Is(err, os.ErrDeadlineExceeded)
+		if closed && previous != nil {
+			return closedAfter(previous.Error())
+		}
+		previous = err
 		if err == nil {
 			continue
 		}

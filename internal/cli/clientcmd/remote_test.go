@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -61,4 +62,14 @@ func TestAddresses_StartingNodeIsSkipped(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestConnect_ShowsWhyTheServerClosedTheConnection(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		addr := vegadbtest.Start(t, func(c *vegadb.Config) { c.MaxConnections = 1 }).Addr()
+		resptest.Dial(t, addr).Want("+PONG", "PING")
+		var w testEnv
+		w.run(t, "--addr", addr, "get", "k").want(t, exitUnreachable, "", "~max number of clients reached")
+	})
 }
