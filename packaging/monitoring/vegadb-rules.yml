@@ -188,8 +188,8 @@ groups:
         for: 300s
         labels: {severity: ticket}
         annotations:
-          summary: "{{ or $labels.server $labels.job }}: A node cannot apply its users file or requirepass."
-          description: "The previous users remain in effect. Correct the file, and reload it."
+          summary: "{{ or $labels.server $labels.job }}: A node cannot apply its users file or requirepass, or has not learned the current users yet."
+          description: "The previous users remain in effect, but a node that has just started rejects logins. Correct the file and reload it. If the node waits for a majority, resolve the other findings."
           runbook: docs/runbook.md#users-rejected
       - alert: VegaDBUndoUnusable
         expr: max by (job, server) (vegadb_health{check="undo-unusable"}) > 0
@@ -261,7 +261,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ or $labels.server $labels.job }}: A node's disk has no space for the write-ahead log."
-          description: "The node rejects writes. Free up space on the disk that holds data-dir, or enlarge it."
+          description: "The node rejects writes. Free up space or inodes on the disk that holds data-dir, or enlarge it."
           runbook: docs/runbook.md#disk-full
       - alert: VegaDBDiskStalled
         expr: max by (job, server) (vegadb_health{check="disk-stalled"}) > 0

@@ -188,9 +188,9 @@ var clusterChecks = []Check{
 	{
 		Code: UsersRejected, Severity: Error, Scope: OnCluster, Verdict: Degraded,
 		Delay: settleTime, AlertAfter: 5 * time.Minute,
-		Condition: "A node cannot apply its users file or requirepass.",
-		Effect:    "The previous users remain in effect.",
-		Remedy:    "Correct the file, and reload it.",
+		Condition: "A node cannot apply its users file or requirepass, or has not learned the current users yet.",
+		Effect:    "The previous users remain in effect, but a node that has just started rejects logins.",
+		Remedy:    "Correct the file and reload it. If the node waits for a majority, resolve the other findings.",
 	},
 	{
 		Code: UndoUnusable, Severity: Critical, Scope: OnCluster, Delay: settleTime, AlertAfter: time.Minute,

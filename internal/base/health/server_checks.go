@@ -55,7 +55,7 @@ var serverChecks = []Check{
 		Code: DiskFull, Severity: Critical, WriteCause: "disk_full", Delay: briefly,
 		Condition: "A node's disk has no space for the write-ahead log.",
 		Effect:    "The node rejects writes.",
-		Remedy:    "Free up space on the disk that holds data-dir, or enlarge it.",
+		Remedy:    "Free up space or inodes on the disk that holds data-dir, or enlarge it.",
 	},
 	{
 		Code: DiskStalled, Severity: Critical, WriteCause: "disk_stalled", Delay: briefly,
