@@ -9,13 +9,13 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/licenses"
+	"github.com/prakashpandey/vegadb/internal/base/syserr"
 	"github.com/prakashpandey/vegadb/internal/base/version"
 )
 
@@ -60,7 +60,7 @@ func (p *Program[T]) Execute(root *cobra.Command, args []string) int {
 		return 0
 	}
 	// A reader that has seen enough, as in "vega-server licenses | head", needs no message.
-	if write, ok := errors.AsType[*fs.PathError](err); !ok || !errors.Is(write, syscall.EPIPE) {
+	if write, ok := errors.AsType[*fs.PathError](err); !ok || !syserr.Is(write, syserr.BrokenPipe) {
 		fmt.Fprintf(p.Stderr, "%s: %s\n", p.Table.Program, OneLine(HideURLCredentials(err.Error())))
 	}
 	return 1
