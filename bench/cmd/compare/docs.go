@@ -3,7 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
-	"maps"
+	"io/fs"
 	"os"
 	"regexp"
 	"slices"
@@ -15,16 +15,21 @@ import (
 
 // draw regenerates everything under the repository's root directory.
 func (g guide) draw(root string) (err error) {
-	method := notMeasured + "\n"
-	build := ""
+	// The guide names only releases. The page for contributors also names the exact builds.
+	method := g.method(guideRows()) +
+		g.otherBuilds(guideRows(), func(b build) string { return "VegaDB " + b.release() }) + "\n"
+	exactMethod := g.method(allRows()) + "\n"
 	if len(g.Rows) > 0 {
-		// The guide names the release. Only the page for contributors names the exact build.
-		build = fmt.Sprintf("The exact build was `%s`.\n", strings.TrimSpace(g.Origin.Version))
-		method = g.method()
+		exact := func(b build) string { return "`" + b.Version + "`" }
+		exactMethod += "The exact build was " + exact(g.Origin.build) + "." + g.otherBuilds(allRows(), exact) + "\n"
 	}
 	for _, c := range charts {
-		svg := c.draw(g.results(c.rows), g.footer(c))
-		err = errors.Join(err, os.WriteFile(root+"/docs/performance/"+c.file, []byte(svg), 0o644))
+		path := root + "/docs/performance/" + c.file
+		// An existing chart is overwritten even without results, so that it keeps no stale figures.
+		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) && g.footer(c) == notMeasured {
+			continue
+		}
+		err = errors.Join(err, os.WriteFile(path, []byte(c.draw(g.results(c.rows), g.footer(c))), 0o644))
 	}
 	page := root + "/docs/performance.md"
 	tables := root + "/bench/README.md"
@@ -32,7 +37,7 @@ func (g guide) draw(root string) (err error) {
 		replaceBlock(root+"/README.md", "summary", g.summary(true)),
 		replaceBlock(page, "summary", g.summary(false)),
 		replaceBlock(page, "method", method),
-		replaceBlock(tables, "method", method+build),
+		replaceBlock(tables, "method", exactMethod),
 		replaceBlock(tables, "results", g.table(false)),
 		replaceBlock(tables, "sweep", g.table(true)))
 }
@@ -49,43 +54,77 @@ func (g guide) results(pattern string) (results []result) {
 
 const notMeasured = "Not measured yet."
 
-// conditions names the servers, the machine and the days on which the given rows were measured.
-func (g guide) conditions(rows []string) string {
+// measured returns the names of the rows that have results and match a condition.
+func (g guide) measured(rows []row, matches func(row) bool) (names []string) {
+	for _, r := range rows {
+		if len(g.Rows[r.name]) > 0 && matches(r) {
+			names = append(names, r.name)
+		}
+	}
+	return names
+}
+
+// days describes when the given rows were measured.
+func (g guide) days(rows []string) string {
 	var dates []string
 	for _, name := range rows {
 		dates = append(dates, g.Dates[name])
 	}
-	when := "on " + slices.Min(dates)
 	if slices.Min(dates) != slices.Max(dates) {
-		when = fmt.Sprintf("from %s to %s", slices.Min(dates), slices.Max(dates))
+		return fmt.Sprintf("from %s to %s", slices.Min(dates), slices.Max(dates))
 	}
-	release := regexp.MustCompile(`\d[^ +]*`).FindString(g.Origin.Version)
-	return fmt.Sprintf("VegaDB %s, %s on %s, %s", release, g.Origin.Peers, g.Origin.Machine, when)
+	return "on " + dates[0]
+}
+
+// conditions names the servers, the machine and the days on which the given rows were measured.
+func (g guide) conditions(rows []string) string {
+	var servers []string
+	for _, name := range rows {
+		servers = append(servers, "VegaDB "+g.buildOf(name).release())
+	}
+	slices.Sort(servers)
+	servers = append(slices.Compact(servers), g.Origin.Peers)
+	return fmt.Sprintf("%s on %s, %s", strings.Join(servers, ", "), g.Origin.Machine, g.days(rows))
 }
 
 // footer describes how the results in one chart were measured.
 func (g guide) footer(c chart) string {
-	var rows []string
-	rounds := 0
-	for _, r := range guideRows() {
-		results := g.Rows[r.name]
-		if regexp.MustCompile(c.rows).MatchString(r.name) && slices.ContainsFunc(results, c.shows) {
-			rows = append(rows, r.name)
-			rounds = len(results[0].Sides[0].Values)
-		}
-	}
+	rows := g.measured(guideRows(), func(r row) bool {
+		return regexp.MustCompile(c.rows).MatchString(r.name) && slices.ContainsFunc(g.Rows[r.name], c.shows)
+	})
 	if len(rows) == 0 {
 		return notMeasured
 	}
+	rounds := len(g.Rows[rows[len(rows)-1]][0].Sides[0].Values)
 	return fmt.Sprintf("%d rounds of a run with %s", rounds, g.conditions(rows))
 }
 
-// method describes how the results were measured.
-func (g guide) method() string {
+// otherBuilds returns a sentence for each build other than the most recent one, which lists the rows
+// that it measured. describe names a build.
+func (g guide) otherBuilds(rows []row, describe func(build) string) (text string) {
+	seen := map[build]bool{g.Origin.build: true}
+	for _, r := range rows {
+		b := g.buildOf(r.name)
+		if seen[b] {
+			continue
+		}
+		seen[b] = true
+		names := g.measured(rows, func(r row) bool { return g.buildOf(r.name) == b })
+		text += fmt.Sprintf(" The results of `%s` are from another build, %s, and were measured %s.",
+			strings.Join(names, "`, `"), describe(b), g.days(names))
+	}
+	return text
+}
+
+// method describes how the given rows were measured.
+func (g guide) method(rows []row) string {
+	names := g.measured(rows, func(row) bool { return true })
+	if len(names) == 0 {
+		return notMeasured
+	}
 	text := fmt.Sprintf("We measured %s. Each test ran for %d rounds of about %g s per server, except that "+
 		"the tests of scaling, background work, memory and restarts ran for %d rounds of their own length.",
-		g.conditions(slices.Collect(maps.Keys(g.Rows))), g.Origin.Rounds, g.Origin.Each.Seconds(),
-		min(g.Origin.Rounds, fewRounds))
+		g.conditions(names), g.Origin.Rounds, g.Origin.Each.Seconds(), min(g.Origin.Rounds, fewRounds))
 	for _, r := range g.results("") {
 		if r.Metric == roundTrip {
 			var all series
@@ -95,7 +134,7 @@ func (g guide) method() string {
 			text += fmt.Sprintf(" The simulated 2 ms network had a measured round-trip time of %s ms.", all)
 		}
 	}
-	return text + "\n"
+	return text
 }
 
 // table returns the results of the rows that are ranked, or of all other rows. It omits the
@@ -115,7 +154,7 @@ func (g guide) table(ranked bool) string {
 			continue
 		}
 		lines += r.tableLines(slices.DeleteFunc(slices.Clone(g.Rows[r.name]), isHeadline), true)
-		if len(g.Rows[r.name]) == 0 {
+		if len(g.Rows[r.name]) == 0 && !r.inGuide() {
 			missing = append(missing, "`"+r.name+"`")
 		}
 	}
@@ -161,20 +200,21 @@ var headlines = []headline{
 }
 
 // summary returns the Markdown table of headline results for the README or the performance guide.
-// Each verdict is followed by the median and the range of VegaDB's ratio to the named peer.
+// Each verdict is followed by the median and the range of VegaDB's ratio to the named peer. A line
+// that was measured with another release than the most recent run names that release.
 func (g guide) summary(forReadme bool) string {
 	table := "| | VegaDB | Redis | Valkey | VegaDB is | Ratio: median (range) |\n" +
 		"|---|--:|--:|--:|---|--:|\n"
-	results := g.results("")
 	for _, h := range headlines {
-		if forReadme && !h.inReadme {
+		rows := g.measured(guideRows(), func(r row) bool { return slices.ContainsFunc(g.Rows[r.name], h.matches) })
+		if len(rows) == 0 || (forReadme && !h.inReadme) {
 			continue
 		}
+		results := g.Rows[rows[0]]
 		i := slices.IndexFunc(results, h.matches)
 		table += "| " + h.label
-		if i < 0 {
-			table += " | | | | not measured yet | |\n"
-			continue
+		if release := g.buildOf(rows[0]).release(); release != g.Origin.release() {
+			table += " (VegaDB " + release + ")"
 		}
 		for _, name := range []string{h.side, redisRelease.name, valkeyRelease.name} {
 			table += " | " + results[i].side(name).String() + h.metric.suffix()

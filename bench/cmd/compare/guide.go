@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -21,18 +22,28 @@ const guideFile = "/bench/guide.json"
 // guideFile, so that the pages can be regenerated without measuring again.
 //
 // Results are grouped by row. A row is a named group of benchmarks that share a server setup, and
-// can be measured separately. To keep the rows comparable, all of them must have the same origin:
-// the same binary, machine and settings.
+// can be measured separately. To keep the rows comparable, all of them must come from the same
+// machine, peers and round settings. They may come from different builds, which the pages then name.
 type guide struct {
-	Origin origin
-	Dates  map[string]string // the day on which each row was measured
-	Rows   map[string][]result
+	Origin origin // of the most recent run
+	// OtherBuilds holds the build of each row that was not measured with Origin's build.
+	OtherBuilds map[string]build  `json:",omitempty"`
+	Dates       map[string]string // the day on which each row was measured
+	Rows        map[string][]result
 }
 
-// origin describes the conditions of a measurement. Results may appear on the same page only if
-// their origins are equal.
+// build identifies a vega-server binary.
+type build struct{ Version, SHA256 string }
+
+// release returns the build's release number, such as 0.5.0.
+func (b build) release() string { return regexp.MustCompile(`\d[^ +]*`).FindString(b.Version) }
+
+// buildOf returns the build with which a row was measured.
+func (g guide) buildOf(row string) build { return cmp.Or(g.OtherBuilds[row], g.Origin.build) }
+
+// origin describes the conditions of a measurement.
 type origin struct {
-	Version, SHA256 string // identify the vega-server binary
+	build
 	// Peers names the Redis and Valkey versions, and Machine describes the CPU.
 	Peers, Machine string
 	// Rounds is the number of measurements per server and test, and Each is the duration of one
@@ -51,8 +62,7 @@ func (b *bench) origin(ctx context.Context) (origin, error) {
 		model = string(match[1])
 	}
 	return origin{
-		Version: version,
-		SHA256:  fmt.Sprintf("%x", sha256.Sum256(binary)),
+		build:   build{version, fmt.Sprintf("%x", sha256.Sum256(binary))},
 		Peers:   fmt.Sprintf("Redis %s and Valkey %s", redisRelease.version, valkeyRelease.version),
 		Machine: fmt.Sprintf("%d cores (%s)", runtime.NumCPU(), model),
 		Rounds:  b.rounds,
@@ -69,31 +79,50 @@ func readGuide(root string) (g guide, err error) {
 }
 
 // openGuide returns the guide that a run should add its results to. Saved results from another
-// origin cannot be reused. A run that measures all of the guide's rows discards them, and any other
-// run is rejected, so that a quick experiment cannot replace an hour's measurements.
+// build are kept until their row is measured again. Results that differ in any other condition cannot
+// be reused. A run that measures all of the guide's rows discards them, and any other run is
+// rejected, so that a quick experiment cannot replace an hour's measurements.
 func openGuide(root string, o origin, rows []row) (guide, error) {
 	saved, err := readGuide(root)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return guide{}, err
 	}
-	if saved.Origin == o {
+	expected := saved.Origin
+	expected.build = o.build
+	if o == expected {
+		others := map[string]build{}
+		for name := range saved.Rows {
+			if b := saved.buildOf(name); b != o.build {
+				others[name] = b
+			}
+		}
+		saved.Origin = o
+		saved.OtherBuilds = others
 		return saved, nil
 	}
 	isOmitted := func(wanted row) bool {
 		return !slices.ContainsFunc(rows, func(r row) bool { return r.name == wanted.name })
 	}
 	if len(saved.Rows) > 0 && slices.ContainsFunc(guideRows(), isOmitted) {
-		return guide{}, fmt.Errorf("cannot mix results from different builds, machines or round settings; "+
+		return guide{}, fmt.Errorf("cannot mix results from different machines, peers or round settings; "+
 			"to start over, use --rows guide or delete %s\nsaved: %v\nnow:   %v", guideFile[1:], saved.Origin, o)
 	}
 	return guide{Origin: o, Dates: map[string]string{}, Rows: map[string][]result{}}, nil
 }
 
-// missingRows returns the comma-separated names of the guide's rows that have not been measured.
+// add records a row's results, which the current run has measured on the given day.
+func (g *guide) add(r row, results []result, day time.Time) {
+	g.Rows[r.name] = results
+	g.Dates[r.name] = day.UTC().Format(time.DateOnly)
+	delete(g.OtherBuilds, r.name)
+}
+
+// missingRows returns the comma-separated names of the guide's rows that have not been measured with
+// the most recent build.
 func (g guide) missingRows() string {
 	var names []string
 	for _, r := range guideRows() {
-		if len(g.Rows[r.name]) == 0 {
+		if len(g.Rows[r.name]) == 0 || g.buildOf(r.name) != g.Origin.build {
 			names = append(names, r.name)
 		}
 	}

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 const checkout = "../../.."
@@ -37,29 +39,63 @@ func TestGuide_PagesShowTheSavedResults(t *testing.T) {
 	}
 }
 
-// All published results must come from one build, which may measure its rows (groups of benchmarks)
-// in several runs.
-func TestGuide_NeverMixesBuilds(t *testing.T) {
+// A run may measure only some of the rows (groups of benchmarks), even with a new build. The pages
+// must then say which results are from which build.
+func TestGuide_NamesTheBuildOfEachRow(t *testing.T) {
 	root := copyOfDocs(t)
-	rows := guideRows()
-	first := guide{Origin: origin{SHA256: "first"}, Rows: map[string][]result{
-		rows[0].name: {{"One node: GET", rate, []sideResult{{vegaName, series{1}}, {"Redis", series{1}}}}},
-	}}
-	if err := first.publish(root); err != nil {
+	if err := os.Remove(root + guideFile); err != nil {
 		t.Fatal(err)
 	}
-	g, err := openGuide(root, first.Origin, rows[1:2])
-	if err != nil || len(g.Rows) != 1 || !strings.HasPrefix(g.missingRows(), rows[1].name+",") {
-		t.Errorf("openGuide with the same build returned %v, %v, want the 1 saved row", g.Rows, err)
-	}
-	second := origin{SHA256: "second"}
-	for _, some := range [][]row{rows[:1], oneNodeRows()} {
-		if _, err := openGuide(root, second, some); err == nil {
-			t.Errorf("openGuide with another build and the row %s succeeded, want an error", some[0].name)
+	sides := []sideResult{{vegaName, series{1}}, {"Redis", series{1}}, {"Valkey", series{1}}}
+	node := guideRows()[0]
+	synced := guideRows()[1]
+	works := map[string]string{node.name: "pipelined GET", synced.name: "SET synced"}
+	for i, step := range []struct {
+		release string
+		row     row
+		want    []string
+		others  int
+	}{
+		{"1.0", node, []string{"We measured VegaDB 1.0, peers", "| One node: pipelined GET |"}, 0},
+		{"2.0", synced, []string{
+			"We measured VegaDB 1.0, VegaDB 2.0, peers", "from 2030-01-01 to 2030-01-02",
+			"`guide-node` are from another build, VegaDB 1.0, and were measured on 2030-01-01.",
+			"| One node: pipelined GET (VegaDB 1.0) |", "| One node: SET synced to disk |",
+		}, 1},
+		{"3.0", synced, []string{"We measured VegaDB 1.0, VegaDB 3.0, peers"}, 1},
+		{"3.0", node, []string{"We measured VegaDB 3.0, peers", "from 2030-01-03 to 2030-01-04"}, 0},
+	} {
+		g, err := openGuide(root, origin{build: build{Version: step.release}, Peers: "peers"}, []row{step.row})
+		if err != nil {
+			t.Fatal(err)
+		}
+		day := time.Date(2030, 1, 1+i, 0, 0, 0, 0, time.UTC)
+		g.add(step.row, []result{{oneNode + works[step.row.name], rate, sides}}, day)
+		if err := g.publish(root); err != nil {
+			t.Fatal(err)
+		}
+		page, _ := os.ReadFile(root + "/docs/performance.md")
+		for _, want := range step.want {
+			if !strings.Contains(string(page), want) {
+				t.Errorf("after run %d, the guide does not contain %q", i+1, want)
+			}
+		}
+		if got := strings.Count(string(page), "are from another build"); got != step.others {
+			t.Errorf("after run %d, the guide names %d other builds, want %d", i+1, got, step.others)
 		}
 	}
-	if g, err := openGuide(root, second, rows); err != nil || len(g.Rows) != 0 {
-		t.Errorf("openGuide with another build and all rows returned %v, %v, want no saved rows", g.Rows, err)
+}
+
+func TestGuide_NeverMixesMachines(t *testing.T) {
+	other := origin{Machine: "another machine"}
+	rows := guideRows()
+	for _, some := range [][]row{rows[:1], oneNodeRows()} {
+		if _, err := openGuide(checkout, other, some); err == nil {
+			t.Errorf("openGuide with another machine and the row %s succeeded, want an error", some[0].name)
+		}
+	}
+	if g, err := openGuide(checkout, other, rows); err != nil || len(g.Rows) != 0 {
+		t.Errorf("openGuide with another machine and all rows returned %v, %v, want no saved rows", g.Rows, err)
 	}
 }
 
@@ -73,12 +109,12 @@ func TestGuide_DatesEachChartByItsOwnRows(t *testing.T) {
 	if !strings.HasPrefix(footer, "3 rounds") || !strings.HasSuffix(footer, "on 2030-01-02") {
 		t.Errorf("footer() = %q, want the rounds and the date of guide-restart", footer)
 	}
-	if method := g.method(); !strings.Contains(method, "from 2030-01-01 to 2030-01-02") {
+	if method := g.method(guideRows()); !strings.Contains(method, "from 2030-01-01 to 2030-01-02") {
 		t.Errorf("method() = %q, want both dates", method)
 	}
 }
 
-// A headline that matches no test would say "not measured yet" even after a complete run.
+// A headline that matches no test would be missing even after a complete run.
 func TestHeadlines_EachSelectOneTest(t *testing.T) {
 	for _, h := range headlines {
 		var matches []test

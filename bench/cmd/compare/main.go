@@ -32,7 +32,7 @@
 //
 // With --update-docs, each row's results are saved in bench/guide.json as soon as the row is
 // complete (guide.go). That file is the only input for the tables in bench/README.md, the guide and
-// the README (docs.go), and for the charts (chart.go). All results in it come from one build.
+// the README (docs.go), and for the charts (chart.go). It records each row's build and date.
 package main
 
 import (
@@ -171,8 +171,7 @@ func (b *bench) run(ctx context.Context, names string) (failures error) {
 			results = results[:min(10, len(results))]
 		}
 		if err == nil && b.updateDocs {
-			b.guide.Rows[r.name] = results
-			b.guide.Dates[r.name] = time.Now().UTC().Format(time.DateOnly)
+			b.guide.add(r, results, time.Now())
 			err = b.guide.publish(repository)
 		}
 		if err != nil { // continue with the remaining rows
@@ -184,7 +183,7 @@ func (b *bench) run(ctx context.Context, names string) (failures error) {
 		}
 	}
 	if missing := b.guide.missingRows(); b.updateDocs && missing != "" {
-		log.Print("the guide is incomplete; continue with the same --server and --rows ", missing)
+		log.Print("to measure the rest of the guide with this build, use the same --server and --rows ", missing)
 	}
 	return errors.Join(failures, ctx.Err())
 }
