@@ -34,6 +34,19 @@ var charts = []chart{
 		[]metric{steadyMemory, peakMemory}},
 	{"compression.svg", "Throughput with compression (higher is better)", "-compression", []metric{rate}},
 	{"restart.svg", "Time and traffic of a restart (lower is better)", "-restart", []metric{seconds, traffic}},
+	{"libraries.svg", "Server CPU time for the scripts of real libraries (lower is better)", "-libraries", []metric{cpu}},
+	{"etcd-reads.svg", "Linearizable reads: latency (lower is better) and throughput (higher is better)", "-etcd",
+		[]metric{medianLatency, rate}},
+	{"slow-disk.svg", "Write latency with a slow disk on the leader (lower is better)", "-slow-disk",
+		[]metric{medianLatency, earlyLatency, lateLatency, maxLatency}},
+}
+
+// generatedImages holds the alternative text of the charts that the guide embeds only once they have
+// been drawn. Each of them has a generated block that is named after its file.
+var generatedImages = map[string]string{
+	"libraries.svg":  "CPU time for the scripts of four libraries, for VegaDB, Redis and Valkey",
+	"etcd-reads.svg": "Latency and throughput of linearizable reads, for VegaDB and etcd",
+	"slow-disk.svg":  "Write latency with a slow disk on the leader, for VegaDB, etcd and Redis",
 }
 
 const subtitle = "Bars show medians, and whiskers and numbers show the range of the rounds. " +
@@ -77,8 +90,14 @@ func (c *canvas) bar(y int, class string, values series, scale float64) int {
 	width := func(v float64) int { return max(int(v/scale*barWidth), 1) }
 	low := barLeft + width(slices.Min(values))
 	high := barLeft + width(slices.Max(values))
-	fmt.Fprintf(c, `<rect x="%d" y="%d" width="%d" height="14" rx="2" class="bar %s"/>`+"\n",
-		barLeft, y, width(values.median()), class)
+	var style string
+	if class == etcdName {
+		style = ` style="fill: #3fa796"`
+	} else if strings.HasSuffix(class, leaseSuffix) {
+		class = "compressed" // the lighter color marks any setting that is not the default
+	}
+	fmt.Fprintf(c, `<rect x="%d" y="%d" width="%d" height="14" rx="2" class="bar %s"%s/>`+"\n",
+		barLeft, y, width(values.median()), class, style)
 	fmt.Fprintf(c, `<path d="M%d %dv8m0-4H%dm0-4v8" fill="none" class="whisker"/>`+"\n", low, y+3, high)
 	return high
 }

@@ -261,3 +261,12 @@ func TestChange_NeedsAgreementAndMoreThanTheTolerance(t *testing.T) {
 		}
 	}
 }
+
+// BullMQ passes its options in MessagePack, so a recording must preserve every byte.
+func TestMonitoredCommand_RestoresBinaryArguments(t *testing.T) {
+	const line = `1.5 [0 127.0.0.1:5] "evalsha" "" "a \"b\" \\" "\x93\xa1\x00\a\n"`
+	want := []string{"evalsha", "", `a "b" \`, "\x93\xa1\x00\a\n"}
+	if got, err := monitoredCommand(line); err != nil || !slices.Equal(got, want) {
+		t.Errorf("monitoredCommand(%s) = %q, %v, want %q", line, got, err, want)
+	}
+}

@@ -23,6 +23,7 @@ func (g guide) draw(root string) (err error) {
 		exact := func(b build) string { return "`" + b.Version + "`" }
 		exactMethod += "The exact build was " + exact(g.Origin.build) + "." + g.otherBuilds(allRows(), exact) + "\n"
 	}
+	page := root + "/docs/performance.md"
 	for _, c := range charts {
 		path := root + "/docs/performance/" + c.file
 		// An existing chart is overwritten even without results, so that it keeps no stale figures.
@@ -30,8 +31,11 @@ func (g guide) draw(root string) (err error) {
 			continue
 		}
 		err = errors.Join(err, os.WriteFile(path, []byte(c.draw(g.results(c.rows), g.footer(c))), 0o644))
+		if alt, ok := generatedImages[c.file]; ok {
+			image := fmt.Sprintf("![%s](performance/%s)\n", alt, c.file)
+			err = errors.Join(err, replaceBlock(page, strings.TrimSuffix(c.file, ".svg"), image))
+		}
 	}
-	page := root + "/docs/performance.md"
 	tables := root + "/bench/README.md"
 	return errors.Join(err,
 		replaceBlock(root+"/README.md", "summary", g.summary(true)),
@@ -81,6 +85,9 @@ func (g guide) conditions(rows []string) string {
 	var servers []string
 	for _, name := range rows {
 		servers = append(servers, "VegaDB "+g.buildOf(name).release())
+		if version := g.Etcd[name]; version != "" {
+			servers = append(servers, "etcd "+version)
+		}
 	}
 	slices.Sort(servers)
 	servers = append(slices.Compact(servers), g.Origin.Peers)
@@ -122,9 +129,13 @@ func (g guide) method(rows []row) string {
 	if len(names) == 0 {
 		return notMeasured
 	}
+	ownLength := "scaling, background work, memory and restarts"
+	if slices.Contains(names, "guide-slow-disk") {
+		ownLength = "slow disks, " + ownLength
+	}
 	text := fmt.Sprintf("We measured %s. Each test ran for %d rounds of about %g s per server, except that "+
-		"the tests of scaling, background work, memory and restarts ran for %d rounds of their own length.",
-		g.conditions(names), g.Origin.Rounds, g.Origin.Each.Seconds(), min(g.Origin.Rounds, fewRounds))
+		"the tests of %s ran for %d rounds of their own length.",
+		g.conditions(names), g.Origin.Rounds, g.Origin.Each.Seconds(), ownLength, min(g.Origin.Rounds, fewRounds))
 	for _, r := range g.results("") {
 		if r.Metric == roundTrip {
 			var all series
@@ -179,15 +190,21 @@ type headline struct {
 }
 
 func (h headline) matches(r result) bool {
-	return r.Metric == h.metric && strings.HasPrefix(r.Work, h.work)
+	hasSide := slices.ContainsFunc(r.Sides, func(s sideResult) bool { return s.Name == h.side })
+	return hasSide && r.Metric == h.metric && strings.HasPrefix(r.Work, h.work)
 }
 
 var headlines = []headline{
 	{"One node: pipelined GET", oneNode + "pipelined GET", rate, vegaName, false},
 	{"One node: SET synced to disk", oneNode + "SET synced", rate, vegaName, true},
+	{"One node: scripts of real libraries, CPU time", oneNode + "scripts of four", cpu, vegaName, true},
 	{"One node: Lua that only computes", oneNode + "Lua that only computes", rate, vegaName, true},
 	{"Three nodes: GET at the leader", threeNodes + "GET at the leader", rate, vegaName, false},
+	{"Three nodes: GET at the leader, with `lease`", threeNodes + "GET at the leader", rate, leaseName, false},
 	{"Three nodes: SET", threeNodes + "SET,", rate, vegaName, true},
+	{"Three nodes: scripts of real libraries, CPU time", threeNodes + "scripts of four", cpu, vegaName, false},
+	{"2 ms apart: GET at the leader", distantNodes + "GET at the leader", medianLatency, vegaName, false},
+	{"2 ms apart: GET at the leader, with `lease`", distantNodes + "GET at the leader", medianLatency, leaseName, false},
 	{"2 ms apart: GET at a follower", distantNodes + "GET at a follower", medianLatency, vegaName, true},
 	{"2 ms apart: SET", distantNodes + "SET,", medianLatency, vegaName, false},
 	{"2 ms apart: BullMQ jobs", distantNodes + "BullMQ", rate, vegaName, false},

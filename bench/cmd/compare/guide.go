@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	etcdversion "go.etcd.io/etcd/api/v3/version"
 )
 
 const guideFile = "/bench/guide.json"
@@ -27,9 +29,11 @@ const guideFile = "/bench/guide.json"
 type guide struct {
 	Origin origin // of the most recent run
 	// OtherBuilds holds the build of each row that was not measured with Origin's build.
-	OtherBuilds map[string]build  `json:",omitempty"`
-	Dates       map[string]string // the day on which each row was measured
-	Rows        map[string][]result
+	OtherBuilds map[string]build `json:",omitempty"`
+	// Etcd holds the version of etcd for each row in which it took part.
+	Etcd  map[string]string `json:",omitempty"`
+	Dates map[string]string // the day on which each row was measured
+	Rows  map[string][]result
 }
 
 // build identifies a vega-server binary.
@@ -115,6 +119,12 @@ func (g *guide) add(r row, results []result, day time.Time) {
 	g.Rows[r.name] = results
 	g.Dates[r.name] = day.UTC().Format(time.DateOnly)
 	delete(g.OtherBuilds, r.name)
+	if r.withEtcd {
+		if g.Etcd == nil {
+			g.Etcd = map[string]string{}
+		}
+		g.Etcd[r.name] = etcdversion.Version // cmd/etcdnode is built from the same go.mod
+	}
 }
 
 // missingRows returns the comma-separated names of the guide's rows that have not been measured with

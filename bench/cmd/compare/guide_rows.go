@@ -19,8 +19,9 @@ const (
 )
 
 // guideRows returns the benchmarks that are shown in docs/performance.md. Each row is a named group
-// of tests that share a server setup, and runs on VegaDB, Redis and Valkey. A test's load prepares
-// one product's servers (a side), and returns a function that takes one measurement (a round).
+// of tests that share a server setup, and most run on VegaDB, Redis and Valkey. A test's load
+// prepares one product's servers (a side), and returns a function that takes one measurement (a
+// round).
 //
 // No workload appears in two rows, because the rows run at different times and would publish two
 // figures for the same thing. In particular, replicas do not affect a read at Redis's primary, so a
@@ -50,8 +51,7 @@ func guideRows() []row {
 	cluster := setup{fsync: "always", replicas: 2, partitions: 1}
 	zones := cluster
 	zones.distant = true
-	// With local reads, a follower replies from its own data, which shows whether it has caught up.
-	restarts := setup{snapshots: true, replicas: 2, partitions: 1, distant: true, readLevel: "local"}
+	restarts := setup{snapshots: true, replicas: 2, partitions: 1, distant: true}
 	return []row{
 		{name: "guide-node", tests: []test{
 			many(oneNode+"SET in memory", setKey, atLeader),
@@ -64,7 +64,7 @@ func guideRows() []row {
 			many(oneNode+"SET synced to disk", setKey, atLeader),
 			{desc: oneNode + "synced " + bullMQ, load: blockedWorkers},
 		}},
-		{name: "guide-cluster-reads", setup: cluster, tests: []test{
+		{name: "guide-cluster-reads", setup: cluster, withLease: true, tests: []test{
 			many(threeNodes+"GET at the leader", getKey, atLeader),
 			many(threeNodes+"GET at a follower", getKey, atReplica),
 			{desc: threeNodes + "GET from 1,000 goroutines, our Go client; rueidis for the others", load: goReads.load},
@@ -76,7 +76,7 @@ func guideRows() []row {
 		{name: "guide-cluster-large", setup: cluster, tests: []test{
 			{desc: threeNodes + "SET of 100 kB, 12 clients", load: largeValues.load},
 		}},
-		{name: "guide-zones", setup: zones, tests: []test{
+		{name: "guide-zones", setup: zones, withLease: true, tests: []test{
 			{desc: distantNodes + "PING across the simulated network", load: pingAcrossLink},
 			single("SET", atLeader, set), // comes first, because it creates the key
 			single("SET and WAIT for one replica", atLeader, set, "WAIT 1 0"),
@@ -84,6 +84,11 @@ func guideRows() []row {
 			single("GET at a follower", atReplica, "GET key"),
 			{desc: distantNodes + bullMQ, load: blockedWorkers},
 		}},
+		etcdReadsRow("guide-etcd-loopback", threeNodes, cluster),
+		etcdReadsRow("guide-etcd-distant", distantNodes, zones),
+		slowDiskRow("guide-slow-disk", cluster),
+		libraryScriptsRow("guide-libraries-node", oneNode, setup{}),
+		libraryScriptsRow("guide-libraries-cluster", threeNodes, cluster),
 		{name: "guide-compression", compressed: true, tests: []test{
 			pipelined(oneNode+"GET of JSON documents", getKey, setJSON),
 			pipelined(oneNode+"SET of JSON documents", setJSON, setJSON),

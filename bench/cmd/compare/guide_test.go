@@ -120,7 +120,7 @@ func TestHeadlines_EachSelectOneTest(t *testing.T) {
 		var matches []test
 		for _, r := range guideRows() {
 			isOther := func(t test) bool { return !strings.HasPrefix(t.desc, h.work) }
-			matches = append(matches, slices.DeleteFunc(r.tests, isOther)...)
+			matches = append(matches, slices.DeleteFunc(append(r.tests, r.mean), isOther)...)
 		}
 		if len(matches) != 1 {
 			t.Errorf("the headline %q matches %d tests, want 1", h.label, len(matches))

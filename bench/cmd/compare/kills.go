@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
@@ -82,7 +83,7 @@ func restartReplica(ctx context.Context, b *bench, s *side) (round, error) {
 			return err
 		}
 		return clustertest.Poll(ctx, func() error {
-			value, err := replica.Do(ctx, "GET", "marker")
+			value, err := localGet(ctx, replica, s.cluster != nil, "marker")
 			if err == nil && string(value.Bulk) != fmt.Sprint(marker.N) {
 				return errors.New("the replica has not caught up")
 			}
@@ -130,6 +131,21 @@ func restartReplica(ctx context.Context, b *bench, s *side) (round, error) {
 		cancel()
 		return samples, errors.Join(err, writer.Wait())
 	}, nil
+}
+
+// localGet reads a key from a replica's own data, which shows whether the replica has caught up.
+func localGet(ctx context.Context, replica *redis.Server, isVega bool, key string) (resp.Value, error) {
+	c, err := replica.Dial(ctx)
+	if err != nil {
+		return resp.Value{}, err
+	}
+	defer c.Close()
+	if isVega {
+		if _, err := c.Do("VEGA", "CONSISTENCY", "local"); err != nil {
+			return resp.Value{}, err
+		}
+	}
+	return c.Do("GET", key)
 }
 
 const manyPartitions = 12

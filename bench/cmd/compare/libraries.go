@@ -3,12 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/redis/rueidis"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/prakashpandey/vegadb/bench/internal/adapter"
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
@@ -75,19 +73,24 @@ func (c calls) load(ctx context.Context, b *bench, s *side) (round, error) {
 	cfg.Duration = warmUp
 	_, err = runWorkload(ctx, library, cfg)
 	cfg.Duration = b.roundTime
+	return s.workloadRound(ctx, library, cfg), err
+}
+
+// workloadRound returns a round that reports a workload's throughput and CPU time.
+func (s *side) workloadRound(ctx context.Context, target workload.Target, cfg workload.Config) round {
 	return s.withCPU(func() (int64, float64, error) {
-		run, err := runWorkload(ctx, library, cfg)
+		run, err := runWorkload(ctx, target, cfg)
 		if err != nil {
 			return 0, 0, err
 		}
 		return run.Ops, run.PerSecond, nil
-	}), err
+	})
 }
 
 // openRueidis connects to Redis with rueidis, the fastest Go client for Redis that we know of. Like
 // VegaDB's client, it automatically pipelines the calls from all goroutines.
 func openRueidis(addr string) (workload.Target, error) {
-	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableCache: true})
+	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableCache: true, ForceSingleClient: true})
 	request := func(op *workload.Op) rueidis.Completed {
 		key := rueidis.BinaryString(op.Key)
 		if op.Kind == workload.Read {
@@ -111,28 +114,11 @@ func openRueidis(addr string) (workload.Target, error) {
 	return adapter.Target{Do: do, Release: func() { c.Close() }}, err
 }
 
-// openEtcd connects to etcd with its official client, whose reads are linearizable by default.
-func openEtcd(addrs []string) (workload.Target, error) {
-	c, err := clientv3.New(clientv3.Config{Endpoints: addrs})
-	do := func(ctx context.Context, ops []workload.Op) error {
-		if ops[0].Kind == workload.Read { // batched reads are never benchmarked on etcd
-			reply, err := c.Get(ctx, string(ops[0].Key))
-			if err == nil && reply.Count != 1 {
-				return errors.New("a key is missing")
-			}
-			return err
-		}
-		var puts []clientv3.Op
-		for _, op := range ops {
-			puts = append(puts, clientv3.OpPut(string(op.Key), string(op.Value)))
-		}
-		// Send a batch of writes as one transaction without conditions.
-		request := puts[0]
-		if len(puts) > 1 {
-			request = clientv3.OpTxn(nil, puts, nil)
-		}
-		_, err := c.Do(ctx, request)
-		return err
+// connect returns a client that sends all requests to one server. VegaDB's own client would choose
+// the server itself, so rueidis takes its place.
+func (s *side) connect(at port) (workload.Target, error) {
+	if s.name == etcdName {
+		return openEtcd([]string{s.addrs[at]})
 	}
-	return adapter.Target{Do: do, Release: func() { c.Close() }}, err
+	return openRueidis(s.addrs[at])
 }

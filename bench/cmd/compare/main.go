@@ -97,7 +97,7 @@ func main() {
 	flag.StringVar(&b.dir, "dir", repository+"/dist/bench",
 		"directory for peer binaries and server data (not on tmpfs)")
 	flag.StringVar(&b.libraries, "libraries", repository+"/dist/programs",
-		"directory in which to install asynq and BullMQ")
+		"directory in which to install libraries such as asynq and BullMQ")
 	flag.StringVar(&b.profiles, "server-profiles", "", "write CPU profiles to this directory and skip the peers")
 	flag.BoolVar(&b.updateDocs, "update-docs", false, "save the results and regenerate the pages")
 	flag.TextVar(&b.only, "only", regexp.MustCompile(""),
@@ -195,7 +195,16 @@ func (b *bench) estimate(rows ...row) (sum time.Duration) {
 		if r.roundTime == 0 {
 			rounds++ // for starting the servers, loading the data and warming up
 		}
-		sum += time.Duration(len(r.tests)*len(b.products(r))*rounds) * cmp.Or(r.roundTime, b.roundTime)
+		sides := len(b.products(r))
+		measurements := len(r.tests) * sides
+		for _, t := range r.tests {
+			if b.comparesLease(r, t) && r.scaling {
+				measurements += sides
+			} else if b.comparesLease(r, t) {
+				measurements++
+			}
+		}
+		sum += time.Duration(measurements*rounds) * cmp.Or(r.roundTime, b.roundTime)
 	}
 	return sum.Round(time.Second)
 }
@@ -296,8 +305,6 @@ func (b *bench) products(r row) []product {
 		return append(products, b.peers...) // empty unless --against was given
 	case r.scaling:
 		return b.clusterSizes()
-	case r.onlyRedis:
-		return append(products, b.peers[0])
 	case r.withEtcd:
 		products = append(products, b.etcd)
 	case r.compressed:
@@ -307,6 +314,9 @@ func (b *bench) products(r row) []product {
 	}
 	if r.withoutRedis {
 		return products
+	}
+	if r.onlyRedis {
+		return append(products, b.peers[0])
 	}
 	return append(products, b.peers...)
 }
@@ -357,7 +367,8 @@ func (b *bench) runRow(ctx context.Context, r row) (results []result, err error)
 // runs every test on every side, so a change in the machine's speed widens all ranges instead of
 // favoring one test or side.
 func (b *bench) runTests(ctx context.Context, r row, tests []test, sides []*side) ([]result, error) {
-	rounds := make([][]round, len(tests)) // indexed by test and side
+	rounds := make([][]round, len(tests))    // indexed by test and side
+	testSides := make([][]*side, len(tests)) // the sides, including those at the lease level
 	for i, t := range tests {
 		for _, s := range sides {
 			measure, err := b.prepareTest(ctx, r, t, s)
@@ -365,6 +376,11 @@ func (b *bench) runTests(ctx context.Context, r row, tests []test, sides []*side
 				return nil, fmt.Errorf("%s: %s: %w", t.desc, s.name, err)
 			}
 			rounds[i] = append(rounds[i], measure)
+			testSides[i] = append(testSides[i], s)
+			if s.cluster != nil && b.comparesLease(r, t) {
+				rounds[i] = append(rounds[i], s.withLease(ctx, measure))
+				testSides[i] = append(testSides[i], &side{name: s.name + leaseSuffix})
+			}
 		}
 	}
 	results := make([][]result, len(tests)) // indexed by test and metric
@@ -378,7 +394,7 @@ func (b *bench) runTests(ctx context.Context, r row, tests []test, sides []*side
 			if r.together {
 				measured, err = measureTogether(rounds[i])
 			} else {
-				measured, err = measureInTurn(rounds[i], sides, first)
+				measured, err = measureInTurn(rounds[i], testSides[i], first)
 			}
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", t.desc, err)
@@ -386,15 +402,15 @@ func (b *bench) runTests(ctx context.Context, r row, tests []test, sides []*side
 			for j, samples := range measured {
 				for k, sample := range samples {
 					if sample.value == 0 {
-						return nil, fmt.Errorf("%s completed no work in a round; increase --each", sides[j].name)
+						return nil, fmt.Errorf("%s completed no work in a round; increase --each", testSides[i][j].name)
 					}
 					// A load returns the same metrics in the same order every time, so the very
 					// first measurement creates one result per metric.
 					if k == len(results[i]) {
-						results[i] = append(results[i], result{t.desc, sample.metric, make([]sideResult, len(sides))})
+						results[i] = append(results[i], result{t.desc, sample.metric, make([]sideResult, len(measured))})
 					}
 					m := &results[i][k].Sides[j]
-					m.Name = sides[j].name
+					m.Name = testSides[i][j].name
 					m.Values = append(m.Values, sample.value)
 				}
 			}

@@ -26,6 +26,8 @@ const (
 	heldData      metric = "MB of values"
 	medianLatency metric = "ms (median)"
 	tailLatency   metric = "ms (p99)"
+	earlyLatency  metric = "ms (median at first)"   // after a fault begins
+	lateLatency   metric = "ms (median after 20 s)" // see slowDiskSeconds
 	readTail      metric = "ms (GET p99.9)"
 	writeTail     metric = "ms (SET p99.9)"
 	maxLatency    metric = "ms (slowest request)"

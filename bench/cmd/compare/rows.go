@@ -25,6 +25,7 @@ type row struct {
 	withEtcd     bool // add etcd as a peer, and check the targets against it
 	withoutRedis bool
 	onlyRedis    bool // do not run Valkey
+	withLease    bool // also run the tests whose description contains GET at the lease level
 	compressed   bool // also run VegaDB with compression
 	scaling      bool // compare VegaDB clusters of several sizes with each other, and with no other peer
 	ranked       bool // sort by worst ratio, and publish only the first ten results

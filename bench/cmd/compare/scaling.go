@@ -54,7 +54,7 @@ type clientKind func(*side, *workload.Config) (workload.Target, error)
 // the given number of commands at a time.
 func scalingRow(name string, pipeline int) row {
 	r := row{
-		name: name, scaling: true, roundTime: 2500 * time.Millisecond,
+		name: name, scaling: true, withLease: true, roundTime: 2500 * time.Millisecond,
 		// clusterSizes replaces the size, so it applies only when two builds are compared.
 		setup: setup{fsync: "always", replicas: 2, nodes: 12, partitions: defaultPartitions[12], yielding: true},
 	}

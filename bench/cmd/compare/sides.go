@@ -39,7 +39,6 @@ type setup struct {
 	replicas   int
 	partitions int           // VegaDB's partition count, or 0 for its default
 	syncDelay  time.Duration // artificial delay added to each sync
-	readLevel  string        // VegaDB's read consistency level, or empty for its default
 	// distant connects the servers through links that add linkDelay in each direction. Clients are
 	// not delayed.
 	distant bool
@@ -61,17 +60,16 @@ func (u setup) prefix() []string {
 		return nil
 	}
 	// With -D, the server remains our direct child, and strace exits when the server does.
-	return strings.Fields(fmt.Sprint("strace -D -f --seccomp-bpf -qq -o /dev/null -e signal=none -e trace=fdatasync ",
-		"-e inject=fdatasync:delay_enter=", u.syncDelay.Microseconds()))
+	return strings.Fields("strace -D -f --seccomp-bpf -qq -o /dev/null " + delayedSyncs(u.syncDelay))
 }
 
 // port selects the server that receives the load.
 type port int
 
 const (
-	atLeader   port = iota // VegaDB's leader, or Redis's primary
-	atFollower             // a VegaDB follower, or Redis's primary because its replicas reject writes
-	atReplica              // a VegaDB follower, or a Redis replica; only for reads
+	atLeader   port = iota // the leader, or Redis's primary
+	atFollower             // a follower, or Redis's primary because its replicas reject writes
+	atReplica              // a follower, or a Redis replica; only for reads
 )
 
 // The names of the sides that the code needs to recognize.
@@ -81,7 +79,8 @@ const vegaName, compressedName, etcdName = "VegaDB", "VegaDB compressed", "etcd"
 // the scaling rows, the only peer is the smallest cluster.
 func isPeer(name string) bool {
 	isLargerCluster := strings.HasSuffix(name, " nodes") && name != clusterName(3)
-	return name != vegaName && name != compressedName && !isLargerCluster
+	isVariant := name == compressedName || strings.HasSuffix(name, leaseSuffix)
+	return name != vegaName && !isVariant && !isLargerCluster
 }
 
 // side is the set of running servers for one product in a comparison.
@@ -91,6 +90,7 @@ type side struct {
 	baseline  bool              // see row.baseline
 	addrs     [3]string         // indexed by port
 	processes []clustertest.Process
+	leader    clustertest.Process // the server at addrs[atLeader], if there are several
 	// replica is the server at addrs[atReplica]. If setup.distant is true, replicaLinks connect it
 	// to the other servers.
 	replica      clustertest.Process
@@ -176,7 +176,7 @@ func (s *side) flushAll(ctx context.Context) (_ *redis.Conn, err error) {
 }
 
 // checkSyncDelay verifies that the artificial sync delay is effective. It would not be if the
-// server synced with a system call other than fdatasync.
+// server synced with a system call other than fsync or fdatasync.
 func (s *side) checkSyncDelay(ctx context.Context, delay time.Duration) error {
 	for i := 0; i < 3 && delay > 0; i++ { // the first write may be slow for unrelated reasons
 		began := time.Now()
@@ -270,9 +270,6 @@ func (b *bench) vega(name, program string, flags ...string) product {
 		if u.fsync == "" && !u.snapshots {
 			o.Args = append(o.Args, "--in-memory")
 		}
-		if u.readLevel != "" {
-			o.Args = append(o.Args, "--read-consistency="+u.readLevel)
-		}
 		o.Args = append(o.Args, flags...)
 		if u.distant {
 			o.Network = clustertest.Proxied
@@ -316,9 +313,12 @@ func (b *bench) vega(name, program string, flags ...string) product {
 	}
 }
 
-// findLeader refreshes the leader and follower addresses of a VegaDB cluster, whose leader may have
-// changed.
+// findLeader refreshes the leader and follower addresses of a VegaDB or etcd cluster, whose leader
+// may have changed.
 func (s *side) findLeader(ctx context.Context) error {
+	if s.name == etcdName {
+		return s.findEtcdLeader(ctx)
+	}
 	if s.cluster == nil || len(s.processes) == 1 {
 		return nil
 	}
@@ -326,6 +326,7 @@ func (s *side) findLeader(ctx context.Context) error {
 	leader, err := s.cluster.Leader(ctx, 0)
 	if err == nil {
 		follower := s.cluster.Others(leader)[0]
+		s.leader = leader
 		s.replica = follower
 		s.addrs = [...]string{leader.Addr, follower.Addr, follower.Addr}
 	}
@@ -428,6 +429,7 @@ func (b *bench) redis(r release) product {
 			}
 		}
 		last := servers[u.replicas]
+		s.leader = primary
 		s.replica = last
 		s.addrs = [...]string{primary.Addr, primary.Addr, last.Addr}
 		s.library = func() (workload.Target, error) { return openRueidis(primary.Addr) }
@@ -448,46 +450,4 @@ func delayedProxy(ctx context.Context, target string) (*clustertest.Link, *net.T
 	link.Slow(linkDelay, 0)
 	addr, err := link.Proxy(ctx, target)
 	return link, addr, err
-}
-
-// etcd is the product for a three-node etcd cluster, built from cmd/etcdnode. The nodes sync their
-// logs before every reply, which is etcd's default.
-func (b *bench) etcd(ctx context.Context, _ setup, s *side) error {
-	s.name = etcdName
-	program := filepath.Join(b.dir, "etcdnode")
-	if _, err := output(ctx, "go", "build", "-o", program, "./cmd/etcdnode"); err != nil {
-		return err
-	}
-	nodes, err := s.addDaemons(b.dir, 3)
-	if err != nil {
-		return err
-	}
-	var members, addrs []string
-	for i, d := range nodes {
-		name := fmt.Sprint("node", i)
-		url := "http://" + d.Addr
-		peer := fmt.Sprint("http://127.0.0.1:", d.Port+1)
-		d.Command = []string{
-			program, "--name", name, "--data-dir", d.Dir, "--log-level=error",
-			"--quota-backend-bytes=8589934592", // 8 GiB instead of 2, to avoid a quota alarm in long runs
-			"--listen-client-urls", url, "--advertise-client-urls", url,
-			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-		}
-		members = append(members, name+"="+peer)
-		addrs = append(addrs, d.Addr)
-	}
-	for _, d := range nodes {
-		d.Command = append(d.Command, "--initial-cluster", strings.Join(members, ","))
-		if err := d.Launch(); err != nil {
-			return err
-		}
-	}
-	for _, d := range nodes {
-		err = errors.Join(err, d.Await(ctx, func() error {
-			_, err := clustertest.Fetch(ctx, d.Addr+"/health") // performs a linearizable read
-			return err
-		}))
-	}
-	s.library = func() (workload.Target, error) { return openEtcd(addrs) }
-	return err
 }
