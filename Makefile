@@ -486,7 +486,7 @@ bench-cluster: ## Run only the three-node benchmarks of bench-peers.
 
 .PHONY: bench-guide
 bench-guide: ## Regenerate the results and charts in docs/performance.md and the README.
-## Takes about 45 minutes.
+## Takes about 75 minutes.
 ## To measure it in parts: SERVER=path/to/vega-server ROWS='guide-memory-*'
 	$(MAKE) bench-peers ROWS='$(if $(filter all,$(ROWS)),guide,$(ROWS))' ARGS="--update-docs $(ARGS)"
 
