@@ -25,9 +25,9 @@ const slowDiskSeconds = 20
 func slowDiskRow(name string, u setup) row {
 	// The servers must be fresh, because a node that has handed over avoids leading for a while.
 	r := row{name: name, setup: u, fresh: true, withEtcd: true, onlyRedis: true, roundTime: 24 * time.Second}
-	r.tests = []test{{desc: threeNodes + "write with healthy disks, one client", load: slowLeader(0)}}
+	r.tests = []test{{desc: threeNodes + "healthy disks, one writer", load: slowLeader(0)}}
 	for _, ms := range []int{10, 300} {
-		desc := fmt.Sprintf("%swrite with syncs %d ms slower, at the leader only, one client", threeNodes, ms)
+		desc := fmt.Sprintf("%sleader's syncs %d ms slower, one writer", threeNodes, ms)
 		r.tests = append(r.tests, test{desc: desc, load: slowLeader(time.Duration(ms) * time.Millisecond)})
 	}
 	return r
