@@ -152,6 +152,14 @@ func StalledDisk(pick Pick, duration time.Duration) Fault {
 	})
 }
 
+// StutteringDisk returns a fault that stalls and releases a node's disk once per interval, for the
+// given total duration. It requires Options.DiskBytes.
+func StutteringDisk(pick Pick, duration, interval time.Duration) Fault {
+	return repeatedFault("stuttering disk", pick, duration, interval, func(n *Node) (Heal, error) {
+		return asHeal(n.ThawDisk), n.FreezeDisk(interval + healTimeout)
+	})
+}
+
 // asHeal adapts a function that does not take a context to a Heal.
 func asHeal(undo func() error) Heal { return func(context.Context) error { return undo() } }
 
