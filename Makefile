@@ -357,9 +357,10 @@ test-s3: $(SEAWEED)/bin/weed ## Test backups and the archive against SeaweedFS, 
 
 .PHONY: endurance
 endurance: $(if $(SERVER),,build) ## Run six nearly full nodes and two routers under load for an hour, with
-## outages of a minute. Check for data loss, resource leaks and features that do not recover.
+## outages of a minute and sick nodes. Check for data loss, resource leaks, features that do not
+## recover, and sick nodes that keep leading.
 ## Requires Linux, root and loop devices. Uses the vega-router that is next to the server.
-## Examples: SERVER=path/to/vega-server, ARGS="--for 10m --rate 50"
+## Examples: SERVER=path/to/vega-server, ARGS="--for 10m --rate 50", ARGS="--for 10m --only-sick"
 	$(GO) -C bench run ./cmd/endurance --server $(abspath $(or $(SERVER),vega-server)) $(ARGS)
 
 ##@ Redis compatibility tests

@@ -37,6 +37,11 @@ func restartable(_ context.Context, c *clustertest.Cluster, rng *rand.Rand) (*cl
 	return c.Node(1 + rng.IntN(sparedNode-1)), nil
 }
 
+// only returns a Pick that always chooses n.
+func only(n *clustertest.Node) clustertest.Pick {
+	return func(context.Context, *clustertest.Cluster, *rand.Rand) (*clustertest.Node, error) { return n, nil }
+}
+
 // minorFaults returns the faults that leave every partition with a majority.
 func minorFaults() []clustertest.Fault {
 	return []clustertest.Fault{
@@ -77,10 +82,7 @@ func onSeveral(kind func(clustertest.Pick, time.Duration) clustertest.Fault, cou
 	inject := func(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (_ clustertest.Heal, err error) {
 		var heals []clustertest.Heal
 		for _, i := range rng.Perm(last)[:count] {
-			pick := func(context.Context, *clustertest.Cluster, *rand.Rand) (*clustertest.Node, error) {
-				return c.Node(i + 1), nil
-			}
-			heal, injectErr := kind(pick, outageLength).Inject(ctx, c, rng)
+			heal, injectErr := kind(only(c.Node(i+1)), outageLength).Inject(ctx, c, rng)
 			heals = append(heals, heal)
 			err = errors.Join(err, injectErr)
 		}
@@ -97,34 +99,64 @@ func onSeveral(kind func(clustertest.Pick, time.Duration) clustertest.Fault, cou
 	return clustertest.Fault{Name: name, For: outageLength, Inject: inject}
 }
 
-// injectFaults alternates between outages and minor faults until the run ends, and records a history
-// across each of them. It then prints how long each feature needed to recover from the outages.
+// A faultClass is a class of faults that are injected and checked in the same way.
+type faultClass int
+
+const (
+	outage faultClass = iota
+	minorFault
+	sickNode
+)
+
+// cycle returns a function that returns each of the items in turn. The seed determines the first.
+func cycle[T any](items []T, seed uint64) func() T {
+	return func() T {
+		item := items[seed%uint64(len(items))]
+		seed++
+		return item
+	}
+}
+
+// injectFaults injects outages, minor faults and sick nodes in turn until the run ends, and records a
+// history across each of them. It then prints how long each feature needed to recover from the
+// outages.
 func (r *run) injectFaults(ctx context.Context) error {
 	r.checkFeatures(ctx, "before the first fault")
 	times := recoveryTimes{}
 	rng := rand.New(rand.NewPCG(r.seed, 0))
+	schedule := []faultClass{outage, minorFault, sickNode, outage, minorFault}
+	// The five faults normally take about eight minutes together.
+	wantOutages := max(1, int(r.length/(5*time.Minute)))
+	if r.onlySick {
+		schedule = []faultClass{sickNode}
+		wantOutages = 0
+	}
+	nextOutage := cycle(outages(), r.seed)
+	nextMinorFault := cycle(minorFaults(), r.seed)
+	nextSickness := cycle(sicknesses(), r.seed)
 	// The last fault must be over while the workloads are still running.
 	lastStart := r.length - r.calm - outageLength - recoveryLimit
 	for i := 0; time.Since(r.began) < lastStart && ctx.Err() == nil; i++ {
 		recording, stopRecording := context.WithCancel(ctx)
 		var history sync.WaitGroup
 		history.Go(func() { r.check(r.checkHistory(recording, i)) })
-		isOutage := i%2 == 0
-		faults := minorFaults()
-		if isOutage {
-			faults = outages()
-		}
-		// The seed determines where the cycle through the faults starts.
-		f := faults[(r.seed+uint64(i/2))%uint64(len(faults))]
 		if timeutil.Sleep(ctx, r.calm) {
 			r.faulty.Store(true)
-			healing := r.inject(ctx, f, isOutage, rng)
-			took := r.checkFeatures(ctx, "after "+f.Name)
-			if isOutage {
+			switch schedule[i%len(schedule)] {
+			case outage:
+				f := nextOutage()
+				healing := r.inject(ctx, f, true, rng)
+				took := r.checkFeatures(ctx, "after "+f.Name)
 				took["(ending the outage, including restarts)"] = healing
 				for feature, d := range took {
 					times[feature] = append(times[feature], d)
 				}
+			case minorFault:
+				f := nextMinorFault()
+				r.inject(ctx, f, false, rng)
+				r.checkFeatures(ctx, "after "+f.Name)
+			case sickNode:
+				r.injectSickness(ctx, nextSickness(), rng)
 			}
 			r.check(r.awaitRecovery(ctx))
 			r.faulty.Store(false)
@@ -138,9 +170,12 @@ func (r *run) injectFaults(ctx context.Context) error {
 		}
 	}
 	times.print(os.Stdout)
-	// An outage and a minor fault normally take about three minutes together.
-	if got, want := r.counts.get("outages"), max(1, int(r.length/(5*time.Minute))); got < want {
-		return fmt.Errorf("the run had %d outages, want at least %d", got, want)
+	log.Print("injected faults: ", &r.injected)
+	if got := r.counts.get("outages"); got < wantOutages {
+		return fmt.Errorf("the run had %d outages, want at least %d", got, wantOutages)
+	}
+	if r.onlySick && r.counts.get("sick nodes") == 0 {
+		return errors.New("the run was too short for a sick node")
 	}
 	return nil
 }
@@ -151,6 +186,9 @@ func (r *run) inject(ctx context.Context, f clustertest.Fault, isOutage bool, rn
 	r.restartCrashedNodes()
 	r.cluster.Event("%s", f.Name)
 	heal, err := f.Inject(ctx, r.cluster, rng)
+	if err == nil {
+		r.injected.add(f.Name, 1)
+	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		log.Printf("fault injection timed out, which is not yet a failure: %v", err)

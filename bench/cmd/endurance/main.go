@@ -1,18 +1,21 @@
 // Command endurance is a soak test. It runs a cluster of six nearly full nodes with 24 partitions,
 // and two routers, each in a 256 MiB cgroup. The servers use compression and GOMAXPROCS=16, and
 // proxies add 2 ms to the round trip between the nodes. While a job queue, a search workload,
-// transactions, publishers and subscribers run against the cluster, it alternates between faults of
-// one node and outages in which the cluster has no majority for a minute. It requires Linux, root
-// access and loop devices.
+// transactions, publishers and subscribers run against the cluster, it injects faults of one node,
+// outages in which the cluster has no majority for a minute, and sick nodes, which are alive but slow
+// or unreliable. It requires Linux, root access and loop devices.
 //
 //	make endurance                                     run for an hour
 //	make endurance SERVER=/usr/local/bin/vega-server   use existing binaries
 //	make endurance ARGS="--for 10m"                    run briefly (may miss slow leaks)
+//	make endurance ARGS="--for 10m --only-sick"        inject only sick nodes
 //
 // The test fails if any of the following happens:
 //
 //   - A feature does not work again soon after a fault, on a client that has stayed up (see
 //     probes.go and features.go).
+//   - A sick node is not reported, keeps leading, delays writes, or is still held back long after it
+//     was healed (see sickness.go).
 //   - A write or a job is lost.
 //   - A read at the default level is stale, a search returns wrong results, or a recorded history
 //     violates its consistency level.
@@ -71,6 +74,7 @@ type options struct {
 	length, calm        time.Duration
 	rate                int
 	seed                uint64
+	onlySick            bool
 }
 
 func main() {
@@ -79,6 +83,8 @@ func main() {
 	flag.DurationVar(&r.calm, "calm", 30*time.Second, "time between the recovery from a fault and the next fault")
 	flag.IntVar(&r.rate, "rate", 15, "operations per second for each workload (jobs, updates, messages and histories)")
 	flag.Uint64Var(&r.seed, "seed", rand.Uint64()>>12, "random seed for the workloads and faults")
+	flag.BoolVar(&r.onlySick, "only-sick", false, "inject only sick nodes (a stalling disk, a slow network, "+
+		"a pausing process and a crash loop), without the outages and other faults")
 	flag.StringVar(&r.server, "server", "../vega-server", "vega-server binary to run; vega-router must be next to it")
 	flag.StringVar(&r.dir, "dir", "", "directory for disk images, logs and samples (default: the "+
 		"temporary directory)")
@@ -232,8 +238,8 @@ func (r *run) checkHistory(ctx context.Context, i int) error {
 	levels := [][]lincheck.Level{
 		{lincheck.Lease}, {lincheck.Linearizable}, {lincheck.Linearizable, lincheck.Session, lincheck.Bounded},
 	}
-	// Every second fault is an outage, so each Go client records two histories in a row.
-	db := r.native[i/2%len(r.native)].db
+	// The schedule has an odd length, so each Go client sees every class of fault.
+	db := r.native[i%len(r.native)].db
 	result, err := checker.Run(ctx, db, checker.Options{
 		Workload: lincheck.Workload{
 			Seed: r.seed + uint64(i), Clients: writers, Pause: 2 * writers * r.interval(), Timeout: callTimeout,

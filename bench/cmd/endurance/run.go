@@ -42,6 +42,7 @@ type run struct {
 	faulty atomic.Bool // true from the start of a fault until the cluster has recovered
 
 	counts   tally // completed work, by kind
+	injected tally // faults, by name
 	retries  tally // retried calls, by error
 	failures atomic.Int64
 }
