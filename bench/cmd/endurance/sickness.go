@@ -52,7 +52,7 @@ func sicknesses() []sickness {
 		},
 		{name: "slow network", causes: []fitness.Cause{fitness.Network}, inject: slowNetwork},
 		{
-			// The pauses are too short for Raft to replace the leader.
+			// A pause counts against a node if it lasts for half a second.
 			name: "pausing process", causes: []fitness.Cause{fitness.Stalls, fitness.CPU},
 			inject: inBackground(clustertest.Stutter, 700*time.Millisecond),
 		},
