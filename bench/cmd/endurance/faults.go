@@ -279,9 +279,9 @@ func (r *run) compareReplicas(ctx context.Context) error {
 	})
 }
 
-// drain is a fault that makes a node give up its replicas. The other nodes have no room for them, so
-// they exceed their memory limits and reject writes. The fault is therefore healed only when the
-// node has taken its share back.
+// drain is a fault that asks a node to give up its replicas. The other nodes lack the room for them,
+// so the drain must be forced, and moves only the replicas that fit. The fault is healed once the
+// drain has been canceled and the node has its share again.
 func drain(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (clustertest.Heal, error) {
 	id, err := c.Node(1 + rng.IntN(sparedNode-1)).ID()
 	if err != nil {
@@ -296,5 +296,5 @@ func drain(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (cluster
 			return err
 		}
 		return c.WaitSettled(ctx)
-	}, c.Command(ctx, wire.AdminRequest{Op: wire.AdminDrain, Node: id}, nil)
+	}, c.Command(ctx, wire.AdminRequest{Op: wire.AdminDrain, Node: id, Force: true}, nil)
 }
