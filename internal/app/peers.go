@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"os"
 	"strconv"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/certs"
+	"github.com/prakashpandey/vegadb/internal/base/cgroup"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
@@ -49,6 +51,7 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 			user, system := metrics.CPUSeconds()
 			return time.Duration((user + system) * float64(time.Second))
 		},
+		CPUQuota: func() float64 { return cgroup.CPUQuota(os.ReadFile) },
 
 		// FirstUsers is the initial access control list, in case this node creates a new cluster.
 		FirstUsers:   n.users.FirstUsers(),

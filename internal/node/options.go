@@ -152,6 +152,8 @@ type ClusterOptions struct {
 	// CPUTime returns the CPU time that the process has used. If it is nil, the node never attributes
 	// a delay to its own use of the CPU.
 	CPUTime func() time.Duration
+	// CPUQuota returns the number of cores that the process may use, or +Inf. It is required with CPUTime.
+	CPUQuota func() float64
 	// SecretCreated is true if Secret was generated during this startup, so that no other node can
 	// know it.
 	SecretCreated bool

@@ -23,6 +23,10 @@ type strainMeter struct {
 	cpu       time.Duration // the process's CPU time at cpuAt
 	cpuAt     time.Time
 	busyUntil time.Time
+
+	quota             float64 // in cores, as of quotaAt
+	quotaAt           time.Time
+	busyForQuotaUntil time.Time
 }
 
 const (
@@ -34,6 +38,8 @@ const (
 	busyPercent   = 15
 	cpuPeriod     = 500 * time.Millisecond
 	busyAfterward = 2 * time.Second
+	// quotaPeriod is how often the CPU quota is read, because it can change while the process runs.
+	quotaPeriod = 10 * time.Second
 	// probeAfter is how long the log must have been idle for a probe to be necessary.
 	probeAfter = 500 * time.Millisecond
 )
@@ -43,18 +49,35 @@ func (m *strainMeter) measure(in *fitness.Input) {
 	now := time.Now()
 	in.Sync = m.measureDisk(now)
 
-	if cpuTime := m.n.opts.Cluster.CPUTime; cpuTime != nil && now.Sub(m.cpuAt) >= cpuPeriod {
-		cpu := cpuTime()
-		if cpu-m.cpu >= now.Sub(m.cpuAt)/100*busyPercent*time.Duration(runtime.GOMAXPROCS(0)) {
-			m.busyUntil = now.Add(busyAfterward)
-		}
-		m.cpu = cpu
-		m.cpuAt = now
+	if m.n.opts.Cluster.CPUTime != nil && now.Sub(m.cpuAt) >= cpuPeriod {
+		m.measureCPU(now)
 	}
 	if m.n.files.Writing() {
 		m.busyUntil = now.Add(busyAfterward)
 	}
 	in.Busy = now.Before(m.busyUntil)
+	in.BusyForQuota = now.Before(m.busyForQuotaUntil)
+	in.Millicores = int64(1000 * m.quota)
+}
+
+// measureCPU compares the process's recent CPU usage with its cores and with its quota.
+func (m *strainMeter) measureCPU(now time.Time) {
+	o := m.n.opts.Cluster
+	cores := float64(runtime.GOMAXPROCS(0))
+	if now.Sub(m.quotaAt) >= quotaPeriod {
+		m.quota = min(cores, o.CPUQuota())
+		m.quotaAt = now
+	}
+	cpu := o.CPUTime()
+	used := float64(cpu-m.cpu) / float64(now.Sub(m.cpuAt))
+	if used >= cores*busyPercent/100 {
+		m.busyUntil = now.Add(busyAfterward)
+	}
+	if used >= m.quota*busyPercent/100 {
+		m.busyForQuotaUntil = now.Add(busyAfterward)
+	}
+	m.cpu = cpu
+	m.cpuAt = now
 }
 
 // measureDisk returns how long a write waits for the disk. Under a weak fsync policy, writes wait only

@@ -5,6 +5,8 @@ import (
 	"path"
 	"strconv"
 	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/cgroup"
 )
 
 // systemFiles reads the files in /proc and /sys. They exist only on Linux, and even there any of
@@ -57,44 +59,25 @@ func (read systemFiles) hardLimit(dir string, layout cgroupLayout) int64 {
 
 // cgroupLayout holds the names that differ between cgroup v1 and v2.
 type cgroupLayout struct {
-	mount            string
 	max, high, usage string // files; cgroup v1 has no equivalent of high
 	statPrefix       string // of the keys in memory.stat that include the descendants
 	inherited        string // the key in memory.stat for the ancestors' lowest limit; only in cgroup v1
 }
 
-// cgroups yields the directories of this process's memory cgroup and of its ancestors. Inside a
-// container, some of them may exist only on the host.
+// cgroups yields the directories of this process's memory cgroup and of its ancestors.
 func (read systemFiles) cgroups() iter.Seq2[string, cgroupLayout] {
-	return func(yield func(string, cgroupLayout) bool) {
-		// Each line has the form "ID:controllers:path". Cgroup v1 has a line for the "memory"
-		// controller, and cgroup v2 has a single line with ID 0.
-		groups := read.text("/proc/self/cgroup")
-		walk := func(own string, layout cgroupLayout) (more bool) {
-			if own == "" {
-				return true
-			}
-			dir := path.Clean("/" + own)
-			for yield(path.Join(layout.mount, dir), layout) {
-				if dir == "/" {
-					return true
-				}
-				dir = path.Dir(dir)
-			}
-			return false
-		}
-		v1 := cgroupLayout{
-			mount: "/sys/fs/cgroup/memory", statPrefix: "total_", inherited: "hierarchical_memory_limit ",
+	layouts := map[int]cgroupLayout{
+		1: {
 			max: "memory.limit_in_bytes", usage: "memory.usage_in_bytes",
-		}
-		v2 := cgroupLayout{
-			mount: "/sys/fs/cgroup",
-			max:   "memory.max", high: "memory.high", usage: "memory.current",
-		}
-		// A system can list both versions, so look for limits in both.
-		_, afterV1, _ := strings.Cut(groups, ":memory:")
-		if walk(valueAfter(afterV1, ""), v1) {
-			walk(valueAfter(groups, "0::"), v2)
+			statPrefix: "total_", inherited: "hierarchical_memory_limit ",
+		},
+		2: {max: "memory.max", high: "memory.high", usage: "memory.current"},
+	}
+	return func(yield func(string, cgroupLayout) bool) {
+		for dir, version := range cgroup.Dirs(read, "memory") {
+			if !yield(dir, layouts[version]) {
+				return
+			}
 		}
 	}
 }

@@ -53,6 +53,7 @@ type condition struct {
 	loss        float64 // share of the packets that have to be sent again
 	throttled   bool    // the process runs for 5 ms in every 100
 	busy        bool    // its own load delays most of the pings that it receives
+	hasQuota    bool    // it has a small CPU quota, and uses much of it
 	freezes     bool    // the process is frozen for the first 1.5 s of every 10
 	stalled     bool
 	clock       time.Duration
@@ -140,6 +141,11 @@ func (c *cluster) step(n *node) {
 	n.in.Wall = time.Unix(0, int64(c.now))
 	n.in.Sync = n.sync + time.Duration(c.rng.Int64N(int64(2*ms)))
 	n.in.Busy = n.busy
+	n.in.BusyForQuota = n.hasQuota
+	n.in.Millicores = 2000
+	if n.hasQuota {
+		n.in.Millicores = 50
+	}
 	n.in.Stalled = n.stalled
 	n.in.ClockOffset = n.clock
 	out := n.judge.Step(&n.in)

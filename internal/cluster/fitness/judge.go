@@ -55,6 +55,10 @@ type Input struct {
 	// Busy is set while the node's own work can explain some delay, because it is using much CPU time
 	// or writing a snapshot.
 	Busy bool
+	// Millicores is the CPU capacity of the process, which a quota may limit, in thousandths of a core.
+	// BusyForQuota is set while the process is using much of that quota, however small it is.
+	Millicores   int64
+	BusyForQuota bool
 	// ClockOffset is nonzero while the node's wall clock is known to be far from its peers' clocks.
 	ClockOffset time.Duration
 }
@@ -159,6 +163,11 @@ func (j *Judge) Step(in *Input) Output {
 			delete(j.links, id)
 		}
 	}
+	if in.BusyForQuota && !j.knowsLargerPeer(in) {
+		busy := *in
+		busy.Busy = true
+		in = &busy
+	}
 	panel := choosePanel(in)
 	costs := j.measure(in, &panel)
 	cause, evidence := j.diagnose(in, &panel, &costs)
@@ -172,12 +181,13 @@ func (j *Judge) Step(in *Input) Output {
 	out := Output{Verdict: j.decide(in)}
 	doubtsDisk := cause == Disk || j.fault.cause == Disk || j.fault.cause == Stalls
 	out.ProbeDisk = doubtsDisk
-	alert := late > margin || j.paused || cause.IsFault()
+	// Load explains lateness and jitter, and frequent pings would only add to it.
+	alert := (late > margin && !in.Busy) || j.paused || cause.IsFault()
 	recipients := slices.Clone(panel.peers)
 	for _, id := range slices.SortedFunc(maps.Keys(j.links), ring.NodeID.Compare) {
 		l := j.links[id]
 		out.ProbeDisk = out.ProbeDisk || l.last.DoubtsDisk
-		alert = alert || l.isUnsteady()
+		alert = alert || (l.isUnsteady() && !in.Busy && !l.last.Busy)
 		if l.last.Asks && !slices.Contains(recipients, id) {
 			recipients = append(recipients, id)
 		}
@@ -185,7 +195,8 @@ func (j *Judge) Step(in *Input) Output {
 	for i, id := range recipients {
 		ping := Ping{
 			Sent: in.Now, Uptime: in.Now - j.startedAt, Sync: in.Sync, Cost: costs.commit,
-			Asks: i < len(panel.peers), Busy: in.Busy, DoubtsDisk: doubtsDisk, Pauses: len(j.pauses) > 1,
+			Millicores: in.Millicores,
+			Asks:       i < len(panel.peers), Busy: in.Busy, DoubtsDisk: doubtsDisk, Pauses: len(j.pauses) > 1,
 		}
 		if l := j.links[id]; l != nil {
 			ping.Echo = l.echo(in.Now)
@@ -198,6 +209,17 @@ func (j *Judge) Step(in *Input) Output {
 	out.Wait = j.nextWait(in.Now < j.alertUntil)
 	j.dueAt = in.Now + out.Wait
 	return out
+}
+
+// knowsLargerPeer reports whether a peer has at least twice this node's CPU capacity. Only then is a quota
+// the node's own fault. Otherwise, the load that exhausts it would exhaust a successor's quota too.
+func (j *Judge) knowsLargerPeer(in *Input) bool {
+	for _, l := range j.links {
+		if l.last.Millicores >= 2*in.Millicores {
+			return true
+		}
+	}
+	return false
 }
 
 // nextWait returns the time until the next step. On alert, it varies by a quarter in either direction,

@@ -21,6 +21,7 @@ func TestJudge_HoldsOnlyTheSickNodeUntilItHasBeenWell(t *testing.T) {
 		"very slow link":        {condition{delay: 450 * ms}, Network, 9 * time.Second},
 		"slow link under load":  {condition{delay: 100 * ms, busy: true}, Network, 10 * time.Second},
 		"lossy link":            {condition{loss: 0.1}, Network, 15 * time.Second},
+		"the only small quota":  {condition{throttled: true, hasQuota: true}, CPU, 9 * time.Second},
 		"throttled":             {condition{throttled: true}, CPU, 9 * time.Second},
 		"disk does not respond": {condition{sync: 2 * time.Second, stalled: true}, Stalls, time.Second},
 		"freezes now and then":  {condition{freezes: true}, Stalls, 33 * time.Second},
@@ -62,6 +63,26 @@ func TestJudge_BlamesNobodyForTheLoadOrForCommonSlowness(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestJudge_ALeaderThatExhaustsACommonQuotaKeepsLeadingAndPingsRarely(t *testing.T) {
+	forSeeds(t, func(c *cluster) {
+		pingsPerMinute := func() int {
+			before := c.pings
+			c.run(time.Minute)
+			return c.pings - before
+		}
+		c.acquitAllBut()
+		idle := pingsPerMinute()
+		for _, n := range c.nodes {
+			n.hasQuota = true
+		}
+		c.run(5 * time.Second)
+		c.leader.throttled = true
+		if loaded := pingsPerMinute(); loaded > idle*3/2 {
+			c.t.Errorf("the nodes sent %d pings per minute under load, want about %d as when idle", loaded, idle)
+		}
+	})
 }
 
 func TestJudge_ALoadThatBeginsLaterDoesNotEraseTheEvidence(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 // Ping is the message that Judges exchange. It is encoded as:
 //
-//	flags u8 | Sent i64 | Echo i64 | Uptime i64 | Sync i64 | Cost i64
+//	flags u8 | Sent i64 | Echo i64 | Uptime i64 | Sync i64 | Cost i64 | Millicores i64
 //
 // All times are in nanoseconds. A decoder ignores any further bytes.
 type Ping struct {
@@ -24,13 +24,15 @@ type Ping struct {
 	Sync   time.Duration // how long a write waits for the sender's disk
 	Cost   time.Duration // the sender's commit cost, or zero if it is unknown
 
+	Millicores int64 // see Input.Millicores
+
 	Asks       bool // the sender compares itself with the receiver, and so needs its pings
 	Busy       bool // see Input.Busy
 	DoubtsDisk bool // the sender needs a recent Sync to compare its own with
 	Pauses     bool // the sender has paused more than once recently
 }
 
-const pingBytes = 41
+const pingBytes = 49
 
 // The flags of an encoded Ping.
 const (
@@ -47,7 +49,7 @@ func (p *Ping) Append(b []byte) []byte {
 	for _, d := range []time.Duration{p.Sent, p.Echo, p.Uptime, p.Sync, p.Cost} {
 		b = binary.LittleEndian.AppendUint64(b, uint64(d))
 	}
-	return b
+	return binary.LittleEndian.AppendUint64(b, uint64(p.Millicores))
 }
 
 // DecodePing is the inverse of Append. It returns false if b is too short.
@@ -58,7 +60,8 @@ func DecodePing(b []byte) (Ping, bool) {
 	field := func(i int) time.Duration { return time.Duration(binary.LittleEndian.Uint64(b[1+8*i:])) }
 	return Ping{
 		Sent: field(0), Echo: field(1), Uptime: field(2), Sync: field(3), Cost: field(4),
-		Asks: b[0]&flagAsks != 0, Busy: b[0]&flagBusy != 0, DoubtsDisk: b[0]&flagDoubtsDisk != 0,
+		Millicores: int64(field(5)),
+		Asks:       b[0]&flagAsks != 0, Busy: b[0]&flagBusy != 0, DoubtsDisk: b[0]&flagDoubtsDisk != 0,
 		Pauses: b[0]&flagPauses != 0,
 	}, true
 }
