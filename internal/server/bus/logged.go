@@ -90,11 +90,11 @@ type inboxEntry struct {
 	partition   int
 	index, term uint64
 	inherited   bool
-	// See the fields of chunk.
-	appliedAt, createdAt time.Time
-	parent               *int // set instead of Announcement if a split created the partition
-	skipped              bool // set instead of Announcement if a snapshot was installed
+	parent      *int // set instead of Announcement if a split created the partition
+	skipped     bool // set instead of Announcement if a snapshot was installed
 	wire.Announcement
+
+	appliedAt, createdAt time.Time // see chunk
 }
 
 // queues holds, for each partition, the messages from log entries that this node has applied but
