@@ -440,3 +440,43 @@ func FuzzServe(f *testing.F) {
 		})
 	})
 }
+
+// Each pause is shorter than retireAge, but together they outlast the nodes' memory of the missed message.
+func TestBus_SeveralPausesAddUpToALoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 0)
+		c.subscribe(2)
+		c.cutLinks(2, 0, 1)
+		if _, err := c.publish(0, "missed"); err != nil {
+			t.Fatalf("Publish: %v", err)
+		}
+		for range 2 {
+			c.pause(retireAge*4/5, 2)
+			time.Sleep(tickInterval)
+		}
+		c.heal()
+		time.Sleep(lossTimeout)
+		if !locked(c, func() bool { return c.servers[2].disconnected }) {
+			t.Error("node 2 still has its subscriber, which has missed a message")
+		}
+	})
+}
+
+// Node 2's next record depends on a burst that it has discarded, and that the other nodes have forgotten.
+// They remain in sync with each other, so only the rejected push shows that the gap matters.
+func TestBus_GivesUpOnRecordsThatNoNodeCanSupply(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 3, 0)
+		c.burst(0)
+		time.Sleep(heartbeatInterval)
+		c.cutLinks(2, 0, 1)
+		c.start(0)
+		c.start(1)
+		c.subscribe(0, 1)
+		time.Sleep(retireAge * 3 / 5) // until the burst's age no longer proves that it predates the subscribers
+		c.heal()
+		if _, err := c.publish(2, "after the gap"); err != nil {
+			t.Errorf("Publish at the surviving node: %v", err)
+		}
+	})
+}
