@@ -137,8 +137,8 @@
 // restarted, and a set of nodes is trusted only for as long as a quorum of them has been running. Four
 // rules follow from that (restarts.go):
 //
-//   - A fence waits until its nodes have been running for restartGrace. By then, every server that lacks
-//     a forgotten record rejects pushes, because it is out of sync.
+//   - A fence waits until its nodes have been running for restartGrace. By then, every server that is
+//     missing a forgotten record rejects pushes, because it is out of sync.
 //   - Such a server may still pull. The record after a doubtful fence is therefore flagged, and the server
 //     holds it back unless it knows that no node has restarted.
 //   - A server that opened without hearing from some node cannot date that node's records. If it has to

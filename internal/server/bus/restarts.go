@@ -21,8 +21,8 @@ import (
 
 const (
 	// restartGrace is how long after a restart the nodes' memory is too short to rely on. Afterward, every
-	// server that lacks a forgotten record has been out of sync for staleTimeout, even if its clock is
-	// slower than ours.
+	// server that is missing a forgotten record has been out of sync for staleTimeout, even if its clock
+	// is slower than ours.
 	restartGrace = staleTimeout * 5 / 4
 	// clockTolerance is how far a leader's clock may be ahead. A node whose clock is further from the
 	// majority does not lead.
@@ -114,7 +114,7 @@ func (b *Bus) isPastGrace(restart time.Time) bool { return b.lastTick.Sub(restar
 
 // finishFence is called when enough nodes have acknowledged a fence. It returns false if the fence must
 // wait, because they have restarted so recently that some server may consider itself in sync although
-// it lacks a record that they have forgotten.
+// it is missing a record that they have forgotten.
 func (b *Bus) finishFence(r *outgoing) bool {
 	acked := func(p *peer) bool { return p.acked >= r.Seq }
 	since := b.rememberedSince(acked)
