@@ -163,3 +163,35 @@ func TestBus_TheReturnOfAnUnheardNodeDisconnectsNobody(t *testing.T) {
 		c.want(c.confirmed, 0, 3)
 	})
 }
+
+// Only node 0 remembers the first message, so the second does not depend on it. The router reaches node 2
+// and then node 0. Both have kept running, but that does not make node 2's order safe.
+func TestBus_ARouterDoesNotPullPastAMessageThatOneRestartedNodeForgot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const router = 3
+		c := newCluster(t, 1, 3, 1)
+		c.subscribe(router)
+		c.cutLinks(router, 0, 1, 2)
+		c.cutLinks(2, 0, 1)
+		time.Sleep(2 * pullWait) // wait for the router's last pull to finish
+		if _, err := c.publish(0, "first"); err != nil {
+			t.Fatalf("Publish: %v", err)
+		}
+		c.start(1)
+		c.cutLinks(0, 1)
+		c.restoreLink(1, 2)
+		if err := c.server(2).Fence(t.Context()); err != nil {
+			t.Fatalf("Fence: %v", err)
+		}
+		if _, err := c.publish(2, "second"); err != nil {
+			t.Fatalf("Publish after the restart: %v", err)
+		}
+		c.restoreLink(router, 2)
+		time.Sleep(4 * pullWait)
+		c.restoreLink(router, 0)
+		time.Sleep(lossTimeout)
+		if got := locked(c, func() []string { return c.servers[router].received }); len(got) > 0 && got[0] != "first" {
+			t.Errorf("the router's subscriber received %q, want the first message first, or nothing", got)
+		}
+	})
+}
