@@ -1,5 +1,5 @@
-// Package timeutil provides helpers for sleeping, running periodic and parallel work, and waking
-// goroutines.
+// Package timeutil provides helpers for sleeping, running periodic and parallel work, waking
+// goroutines, and limiting how often something happens.
 //
 // A loop that runs more often than once per second for the lifetime of a server should wait on the
 // server's [Schedule] instead of a ticker of its own, so that an idle server rarely wakes up:

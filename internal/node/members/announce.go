@@ -87,7 +87,7 @@ func (m *Member) announce(ctx context.Context, d meta.NodeInfo, round int) (paus
 			"new data directory and --join", "said", v.Text)
 	case !v.OK && m.Peers.NowMs()-m.startedMs < conflictGraceMs:
 		m.Logger.Debug("the cluster has not accepted this node's addresses yet", "said", v.Text)
-	case !v.OK:
+	case !v.OK && m.announceErrors.Allow(time.Minute):
 		m.Logger.Error("the cluster rejected this node's announcement of its addresses", "said", v.Text)
 	}
 	rejected, isRejection := errors.AsType[*transport.RejectedError](err)

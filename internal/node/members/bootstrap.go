@@ -189,7 +189,7 @@ func (s *seedSearch) run() (*clusterInfo, error) {
 		ctx, cancel = context.WithTimeout(ctx, joinTimeout)
 		defer cancel()
 	}
-	var lastLogged time.Time
+	var messages timeutil.Throttle
 	for {
 		info, err := s.querySeeds(ctx)
 		if info != nil || err != nil {
@@ -201,8 +201,7 @@ func (s *seedSearch) run() (*clusterInfo, error) {
 				"join", s.Seeds)
 			return nil, nil
 		}
-		if time.Since(lastLogged) >= seedsLogInterval {
-			lastLogged = time.Now()
+		if messages.Allow(seedsLogInterval) {
 			s.logWaiting()
 			if s.OnWait != nil {
 				s.OnWait()

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
@@ -37,8 +38,9 @@ type Member struct {
 	rejections rejections
 	claim      atomic.Pointer[claim]
 
-	lastRediscovery time.Time // when the seeds were last queried; used only by Run
-	conflicts       int       // join attempts rejected as conflicts; used only by Join
+	lastRediscovery time.Time         // when the seeds were last queried; used only by Run
+	announceErrors  timeutil.Throttle // for logging rejected announcements; used only by Run
+	conflicts       int               // join attempts rejected as conflicts; used only by Join
 }
 
 // New returns a Member and registers its call handlers. It must be called before Network.Listen.

@@ -3,7 +3,6 @@ package netloop
 import (
 	"context"
 	"errors"
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"io"
 	"log/slog"
 	"math"
@@ -12,23 +11,34 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // acceptBackoff is the delay after a failed accept. The usual cause is that the process is out of
 // file descriptors, so an immediate retry would only waste CPU time.
 const acceptBackoff = 10 * time.Millisecond
 
+// logAcceptError logs a failed accept, at most once per minute, because it recurs after every
+// backoff until connections are closed.
+func logAcceptError(logger *slog.Logger, warnings *timeutil.Throttle, err error) {
+	if warnings.Allow(time.Minute) {
+		logger.Warn("cannot accept connections", "err", err)
+	}
+}
+
 // acceptAll accepts connections from ln and passes them to serve, which must not block. It returns
 // when the listener is closed, or when an accept fails after ctx has been canceled.
 func acceptAll(ctx context.Context, ln net.Listener, logger *slog.Logger,
 	serve func(raw net.Conn, remote, local netip.AddrPort)) {
+	var warnings timeutil.Throttle
 	for {
 		raw, err := ln.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
 		if err != nil {
-			logger.Warn("cannot accept connections", "err", err)
+			logAcceptError(logger, &warnings, err)
 			if !timeutil.Sleep(ctx, acceptBackoff) {
 				return
 			}

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/watchdog"
 )
 
@@ -52,6 +53,8 @@ type loop struct {
 	epoll    int
 	wakeup   int // eventfd that is signaled when the mailbox has new items
 	listener int // listening socket in the first loop; -1 in the others
+
+	acceptWarnings timeutil.Throttle
 
 	conns map[int32]*conn // keyed by descriptor
 	// lingering holds the sockets of finished connections, keyed by descriptor.

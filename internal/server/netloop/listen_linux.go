@@ -90,7 +90,7 @@ const loopAcceptBackoff = 100 * time.Millisecond
 // An accept usually fails because the process is out of file descriptors, so an immediate retry
 // would only waste CPU time.
 func (l *loop) pauseAccepting(err error) {
-	l.opts.Logger.Warn("cannot accept connections", "err", os.NewSyscallError("accept4", err))
+	logAcceptError(l.opts.Logger, &l.acceptWarnings, os.NewSyscallError("accept4", err))
 	setEvents := func(events uint32) {
 		if l.draining {
 			return

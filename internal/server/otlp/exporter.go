@@ -18,6 +18,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
@@ -142,9 +143,9 @@ func (e *exporter) Close(ctx context.Context) {
 // The SDK never calls ExportSpans concurrently.
 type sender struct {
 	sdk.SpanExporter
-	logger      *slog.Logger
-	lastWarning time.Time
-	failures    int // number of batches that have failed since the last warning
+	logger   *slog.Logger
+	warnings timeutil.Throttle
+	failures int // number of batches that have failed since the last warning
 }
 
 // ExportSpans always returns nil, because the SDK would pass an error to the global handler.
@@ -154,11 +155,10 @@ func (s *sender) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) erro
 		return nil
 	}
 	s.failures++
-	if time.Since(s.lastWarning) > warnEvery {
+	if s.warnings.Allow(warnEvery) {
 		// The error includes the body of the collector's response, which can be long.
 		s.logger.Warn("cannot deliver all traces to the OpenTelemetry collector",
 			"err", fmt.Sprintf("%.512s", err), "batches", s.failures)
-		s.lastWarning = time.Now()
 		s.failures = 0
 	}
 	return nil
