@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -51,19 +52,25 @@ func onEachDeployment(t *testing.T, adjust func(c *vegadb.Config), test func(m *
 	}
 }
 
-// hotKeys returns the console's hot keys, added up over the nodes.
-func (m *machines) hotKeys() map[string]console.HotKey {
+// readConsole decodes the first node's response for one of the console's paths.
+func (m *machines) readConsole(path string, into any) {
 	m.t.Helper()
 	browser := http.Client{Transport: &http.Transport{DialContext: bubble.Dialer(m.t), DisableKeepAlives: true}}
-	response, err := browser.Get("http://" + hostOf(0) + ":8343/console/activity")
+	response, err := browser.Get("http://" + hostOf(0) + ":8343" + path)
 	if err != nil {
 		m.t.Fatal(err)
 	}
 	defer response.Body.Close()
-	var reports map[string]console.Report
-	if err := json.NewDecoder(response.Body).Decode(&reports); err != nil {
-		m.t.Fatalf("/console/activity returned %s: %v", response.Status, err)
+	if err := json.NewDecoder(response.Body).Decode(into); err != nil {
+		m.t.Fatalf("%s returned %s: %v", path, response.Status, err)
 	}
+}
+
+// hotKeys returns the console's hot keys, added up over the nodes.
+func (m *machines) hotKeys() map[string]console.HotKey {
+	m.t.Helper()
+	var reports map[string]console.Report
+	m.readConsole("/console/activity", &reports)
 	all := map[string]console.HotKey{}
 	for _, report := range reports {
 		for _, k := range report.Hot {
@@ -129,6 +136,33 @@ func TestHotKeys_CountEachCommandOnceOnEveryRoute(t *testing.T) {
 						address, key, hot[key].Reads*seconds, hot[key].Writes*seconds, seconds, uses)
 				}
 			}
+		}
+	})
+}
+
+// A pop that follows a push is retried internally until the blocked client has received its element.
+func TestLatestErrors_OmitRequestsThatAreRetried(t *testing.T) {
+	onEachDeployment(t, func(*vegadb.Config) {}, func(m *machines, addresses []string) {
+		for _, consumer := range addresses {
+			for _, producer := range addresses {
+				var blocked sync.WaitGroup
+				blocked.Go(func() { m.want(consumer, "BLPOP|jobs|0", "*2") })
+				time.Sleep(time.Second)
+				resptest.Dial(m.t, producer).DoAll("RPUSH jobs 1", "LPOP jobs")
+				blocked.Wait()
+			}
+		}
+		m.want(addresses[0], "INCRBY|count|x", "-ERR")
+		var live console.Live
+		m.readConsole("/console/live", &live)
+		var listed []string
+		for _, report := range live.Reports {
+			for _, e := range report.Errors {
+				listed = append(listed, e.Text)
+			}
+		}
+		if len(listed) != 1 || !strings.HasPrefix(listed[0], "ERR") {
+			m.t.Errorf("the latest errors are %q, want only the one that a client has received", listed)
 		}
 	})
 }

@@ -112,7 +112,9 @@ func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 	}
 	if err != nil {
 		s.writeFailure(&s.id, err)
-		s.countFailure()
+		if s.id.isFailure(err) {
+			s.countFailure()
+		}
 	}
 	if held := conn.EndUnorderedReply(start, until); held {
 		conn.Meter.Batch.MarkLate()

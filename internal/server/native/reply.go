@@ -37,6 +37,17 @@ type frameID struct {
 	withPartitions bool
 }
 
+// isFailure reports whether err counts as a failure of the request. It does not if it merely tells
+// the sender how to continue. A node or router that forwards a request retries it after a Busy error,
+// and counts the failure itself if it gives up.
+func (id *frameID) isFailure(err error) bool {
+	if id.isHistory {
+		status, _ := request.StatusOf(err)
+		return status != wire.Compacted && status != wire.NotLeader && status != wire.Unavailable
+	}
+	return err != request.ErrElementArrived && !(id.forwarded && request.IsBusy(err))
+}
+
 // frameIDOf returns the frameID attached to a pending reply, attaching a new one if necessary.
 func frameIDOf(w *session.PendingReply) *frameID {
 	id, ok := w.Note.(*frameID)
@@ -149,9 +160,7 @@ func (s *frontEnd) FinishReply(w *session.PendingReply, start int) (failed bool)
 	id := frameIDOf(w)
 	if w.Reply.Err != nil {
 		s.writeFailure(id, w.Reply.Err)
-		status, _ := request.StatusOf(w.Reply.Err)
-		tryAnotherNode := status == wire.Compacted || status == wire.NotLeader || status == wire.Unavailable
-		failed = !(id.isHistory && tryAnotherNode)
+		failed = id.isFailure(w.Reply.Err)
 	} else {
 		failed = s.finishFrame(id, &w.Reply.Head, start)
 	}
