@@ -58,6 +58,28 @@ func TestMissingFiles_AreReplacedFromMemory(t *testing.T) {
 	}
 }
 
+// The log refers to the file of a large result, and cannot be replayed without it.
+func TestMissingFiles_IncludeSideloadedValues(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.startAlone(func(c *vegadb.Config) { c.Partitions = 4 })
+		m.want(addrOf(0), "EVAL|for i = 1, 40000 do redis.call('SADD', 'a', 'member' .. i) end return 1|0", ":1")
+		m.want(addrOf(0), "SADD|b|other", ":1")
+		m.want(addrOf(0), "SUNIONSTORE|union|a|b", ":40001")
+		dir := filepath.Join(m.dirs[0], "sideloaded")
+		if files, _ := os.ReadDir(dir); len(files) == 0 {
+			t.Fatal("the result was not sideloaded")
+		}
+		if err := os.RemoveAll(dir); err != nil {
+			t.Fatal(err)
+		}
+		m.wantNoFindings(0)
+		m.kill(0)
+		m.relaunch(0)
+		m.awaitReady(0)
+		m.want(addrOf(0), "SCARD|union", ":40001")
+	})
+}
+
 func TestIncident_MovedDataDirectory(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()

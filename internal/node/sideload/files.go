@@ -189,6 +189,23 @@ func (f *Files) write(ctx context.Context, v *Value) error {
 	return err
 }
 
+// Missing returns the path of a file that has not been released but no longer exists, or "" if there
+// is none. It may block.
+func (f *Files) Missing() string {
+	stored := func() []Value {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		return slices.Clone(f.stored)
+	}
+	for _, v := range stored() {
+		// Release forgets a value before it removes the file, so look at the list again.
+		if _, err := f.FS.Stat(f.path(&v)); errors.Is(err, os.ErrNotExist) && slices.Contains(stored(), v) {
+			return f.path(&v)
+		}
+	}
+	return ""
+}
+
 // Release removes the files that belong to entries at or below their group's low watermark, the
 // index up to which the log is no longer needed. The low watermarks must already be durable.
 func (f *Files) Release(lowWatermarks map[uint32]uint64) (err error) {
