@@ -46,7 +46,20 @@ func regressionRows() []row {
 	cluster := row{name: "three nodes", setup: setup{fsync: "always", replicas: 2}, together: true}
 	add(&cluster, "pipelined SET", pipelined(setKey))
 	add(&cluster, "SET, 50 clients", plain(setKey))
-	return []row{node, synced, cluster}
+	rows := []row{node, synced, cluster}
+
+	// The level is explicit, because the default is not the same in every release.
+	for _, level := range []string{"linearizable", "lease"} {
+		reads := row{name: "three nodes, " + level, setup: cluster.setup, together: true}
+		reads.setup.readLevel = level
+		get := commands{text: getKey, fill: setKey, connections: 50, pipeline: 1}
+		add(&reads, "GET, 50 clients", get)
+		get.port = atReplica
+		add(&reads, "GET at a follower", get)
+		add(&reads, "pipelined GET", pipelined(getKey))
+		rows = append(rows, reads)
+	}
+	return rows
 }
 
 // measureTogether runs one round on all sides at the same time, and returns each side's samples.
@@ -80,14 +93,14 @@ func (b *bench) runRegression(ctx context.Context) error {
 		for _, result := range results {
 			name := r.name + ": " + result.Work
 			c := changeOf(result.Sides[0].Values, result.Sides[1].Values)
-			fmt.Fprintf(&lines, "%-38s %8.2f %8.2f %6.3f  %.3f–%.3f  %s\n", name, result.Sides[1].Values.median(),
+			fmt.Fprintf(&lines, "%-46s %8.2f %8.2f %6.3f  %.3f–%.3f  %s\n", name, result.Sides[1].Values.median(),
 				result.Sides[0].Values.median(), c.median, c.low, c.high, c.verdict())
 			if c.verdict() == worse {
 				regressed = append(regressed, name)
 			}
 		}
 	}
-	fmt.Printf("%-38s %8s %8s %6s  %s\n%s", "µs of CPU time per request", "before", "after", "ratio",
+	fmt.Printf("%-46s %8s %8s %6s  %s\n%s", "µs of CPU time per request", "before", "after", "ratio",
 		"middle half", lines.String())
 	if len(regressed) > 0 {
 		return errors.New("these workloads need more CPU time than before: " + strings.Join(regressed, "; "))

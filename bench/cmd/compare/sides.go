@@ -38,6 +38,7 @@ type setup struct {
 	// replicas is the number of Redis replicas. If it is not 0, VegaDB and etcd run three nodes.
 	replicas   int
 	partitions int           // VegaDB's partition count, or 0 for its default
+	readLevel  string        // VegaDB's read-consistency, or empty for its default
 	syncDelay  time.Duration // artificial delay added to each sync
 	// distant connects the servers through links that add linkDelay in each direction. Clients are
 	// not delayed.
@@ -269,6 +270,9 @@ func (b *bench) vega(name, program string, flags ...string) product {
 		}
 		if u.fsync == "" && !u.snapshots {
 			o.Args = append(o.Args, "--in-memory")
+		}
+		if u.readLevel != "" {
+			o.Args = append(o.Args, "--read-consistency="+u.readLevel)
 		}
 		o.Args = append(o.Args, flags...)
 		if u.distant {
