@@ -19,8 +19,10 @@ import (
 const (
 	// A volume is low on space below a tenth of its size, unless plentyOfSpace remains on top of twice
 	// the node's data. That exempts a large disk that is filled with other files, as on a laptop.
+	// Inodes are low below a tenth of their number, unless plentyOfInodes remain.
 	lowSpaceDivisor = 10
 	plentyOfSpace   = 2 << 30
+	plentyOfInodes  = 10_000
 
 	// A disk is slow if writes have waited for slowSync on average in every sample during slowPeriod.
 	// The finding ends with the first fast sample, or once nothing has been written for idlePeriod.
@@ -61,8 +63,8 @@ func (n *Node) measureVolume() {
 		measure = n.opts.DiskSpace
 	}
 	// Some file systems report no size.
-	if free, size, err := measure(n.opts.Dir); err == nil && size > 0 {
-		n.volume.Store(&volume{free, size})
+	if space, err := measure(n.opts.Dir); err == nil && space.Size > 0 {
+		n.volume.Store(&space)
 	}
 }
 
@@ -73,7 +75,7 @@ func (n *Node) freeDisk() int64 {
 	if v == nil {
 		return 0
 	}
-	return max(1, int64(min(v.free, math.MaxInt64/4))+n.changeLog.Recorder().DiskBytes())
+	return max(1, int64(min(v.Free, math.MaxInt64/4))+n.changeLog.Recorder().DiskBytes())
 }
 
 // diskForReplicas is like freeDisk, but includes the space that the replicas' snapshots occupy now.
@@ -83,9 +85,6 @@ func (n *Node) diskForReplicas() int64 {
 	}
 	return 0
 }
-
-// volume holds the free space and the size of a file system, in bytes.
-type volume struct{ free, size uint64 }
 
 // diskWatcher holds the state of the disk's probes.
 type diskWatcher struct {
@@ -113,12 +112,15 @@ func (w *diskWatcher) probeSpace(s *health.Sample) {
 	data := uint64(w.n.set.Limiter.Usage.Data())
 	// However small the volume is, it needs space for the next log segment and one partition's snapshot.
 	needed := uint64(w.n.opts.LogSegmentBytes) + data/uint64(max(len(w.n.set.Present()), 1))
-	if v.free >= max(needed, min(v.size/lowSpaceDivisor, plentyOfSpace+2*data)) {
-		return
-	}
 	const mib = 1 << 20
-	s.Raise(health.DiskSpaceLow, "has little disk space: %d MiB of %d MiB are free on the volume of %s",
-		v.free/mib, v.size/mib, w.n.opts.Dir).Measured(float64(v.free), "bytes")
+	switch {
+	case v.Free < max(needed, min(v.Size/lowSpaceDivisor, plentyOfSpace+2*data)):
+		s.Raise(health.DiskSpaceLow, "has little disk space: %d MiB of %d MiB are free on the volume of %s",
+			v.Free/mib, v.Size/mib, w.n.opts.Dir).Measured(float64(v.Free), "bytes")
+	case v.FreeInodes < min(v.Inodes/lowSpaceDivisor, plentyOfInodes):
+		s.Raise(health.DiskSpaceLow, "has few inodes left: %d of %d are free on the volume of %s",
+			v.FreeInodes, v.Inodes, w.n.opts.Dir).Measured(float64(v.FreeInodes), "inodes")
+	}
 }
 
 // probeSpeed finds a slow disk without comparing it with the peers' disks, which may all be slow.

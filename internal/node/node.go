@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -96,7 +97,7 @@ type Node struct {
 	transactions *transactions.Manager
 	splitMeter   *traffic.SplitMeter
 	room         *room.Meter
-	volume       atomic.Pointer[volume] // nil until the data directory's volume has been measured
+	volume       atomic.Pointer[vfs.Space] // nil until the data directory's volume has been measured
 	hasher       verifier.Hasher
 	verifier     *verifier.Coordinator
 

@@ -35,7 +35,7 @@ type Machine struct {
 	// monotonic reading in the times returned by Clock, which time.Now provides.
 	Elapsed func() time.Duration
 	// DiskSpace replaces vfs.DiskSpace for the health checks and for placement.
-	DiskSpace func(dir string) (free, size uint64, err error)
+	DiskSpace func(dir string) (vfs.Space, error)
 	// Adjust, if set, modifies the options before Open uses them. Simulations use it to set sizes
 	// for which the server has no setting.
 	Adjust func(*Options)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/health"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -95,7 +96,9 @@ func TestIncident_NoRoomToDrainANode(t *testing.T) {
 		c.setLevel(50)
 		var free atomic.Uint64
 		free.Store(100 << 10)
-		c.nodes[1].opts.DiskSpace = func(string) (uint64, uint64, error) { return free.Load(), 1 << 30, nil }
+		c.nodes[1].opts.DiskSpace = func(string) (vfs.Space, error) {
+			return vfs.Space{Free: free.Load(), Size: 1 << 30}, nil
+		}
 		c.nodes[1].measureVolume()
 		if err := c.request(wire.AdminRequest{Op: wire.AdminDrain, Node: c.ids[3].String(), Force: true}); err != nil {
 			t.Fatal(err)

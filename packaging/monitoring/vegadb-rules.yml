@@ -404,7 +404,7 @@ groups:
         for: 300s
         labels: {severity: ticket}
         annotations:
-          summary: "{{ or $labels.server $labels.job }}: The volume that holds a node's data directory has little free space."
+          summary: "{{ or $labels.server $labels.job }}: The volume that holds a node's data directory has little free space, or few free inodes."
           description: "Undo reaches back less far, and writes will fail once the volume is full. Free up space on the volume, or enlarge it."
           runbook: docs/runbook.md#disk-space-low
       - alert: VegaDBDisksSlow

@@ -342,14 +342,19 @@ func TestStatus_DoesNotCallASlowOrLoadingNodeDown(t *testing.T) {
 
 func TestDiskSpace_WarnsUnlessPlentyIsLeft(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
-		var free atomic.Uint64
+		var free, inodes atomic.Uint64
 		free.Store(5 << 30) // 1% of a laptop's disk
+		inodes.Store(300_000)
 		m.standAlone(func(c *vegadb.Config) {
-			c.Machine.DiskSpace = func(string) (uint64, uint64, error) { return free.Load(), 500 << 30, nil }
+			c.Machine.DiskSpace = func(string) (vfs.Space, error) {
+				return vfs.Space{Free: free.Load(), Size: 500 << 30, FreeInodes: inodes.Load(), Inodes: 30e6}, nil
+			}
 		})
 		m.wantNoFindings(0)
 		free.Store(1 << 30)
 		healthtest.Incident(t, health.DiskSpaceLow, "1024 MiB of", m.seenBy(0), func() { free.Store(5 << 30) })
+		inodes.Store(9000)
+		healthtest.Incident(t, health.DiskSpaceLow, "few inodes", m.seenBy(0), func() { inodes.Store(300_000) })
 	})
 }
 

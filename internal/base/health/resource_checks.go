@@ -27,7 +27,7 @@ var resourceChecks = []Check{
 	},
 	{
 		Code: DiskSpaceLow, Severity: Warning, Delay: briefly, AlertAfter: 5 * time.Minute,
-		Condition: "The volume that holds a node's data directory has little free space.",
+		Condition: "The volume that holds a node's data directory has little free space, or few free inodes.",
 		Effect:    "Undo reaches back less far, and writes will fail once the volume is full.",
 		Remedy:    "Free up space on the volume, or enlarge it.",
 	},

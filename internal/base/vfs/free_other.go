@@ -6,4 +6,4 @@ import "math"
 
 // DiskSpace reports unlimited space, because querying free space is not supported on this platform.
 // Callers use the result only for early warnings.
-func DiskSpace(string) (free, size uint64, err error) { return math.MaxUint64, math.MaxUint64, nil }
+func DiskSpace(string) (Space, error) { return Space{Free: math.MaxUint64, Size: math.MaxUint64}, nil }

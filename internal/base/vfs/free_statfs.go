@@ -8,13 +8,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// DiskSpace returns the free space and the size of the file system that contains dir. Like df, it
-// excludes the blocks that are reserved for the superuser.
-func DiskSpace(dir string) (free, size uint64, err error) {
+// DiskSpace measures the file system that contains dir. Like df, it excludes the blocks that are
+// reserved for the superuser.
+func DiskSpace(dir string) (Space, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, 0, fmt.Errorf("free space of %s: %w", dir, err)
+		return Space{}, fmt.Errorf("free space of %s: %w", dir, err)
 	}
-	free = uint64(max(st.Bavail, 0)) * uint64(st.Bsize)
-	return free, free + (st.Blocks-st.Bfree)*uint64(st.Bsize), nil
+	free := uint64(max(st.Bavail, 0)) * uint64(st.Bsize)
+	return Space{
+		Free: free, Size: free + (st.Blocks-st.Bfree)*uint64(st.Bsize),
+		FreeInodes: uint64(max(st.Ffree, 0)), Inodes: st.Files,
+	}, nil
 }

@@ -132,6 +132,12 @@ func (f *osFile) Size() (int64, error) {
 
 // Free implements [FS].
 func (osFS) Free(dir string) (uint64, error) {
-	free, _, err := DiskSpace(dir)
-	return free, err
+	space, err := DiskSpace(dir)
+	return space.Free, err
+}
+
+// Space describes how full a file system is.
+type Space struct {
+	Free, Size         uint64 // in bytes
+	FreeInodes, Inodes uint64 // both are zero if the number of files is not limited
 }

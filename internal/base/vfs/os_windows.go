@@ -88,17 +88,16 @@ func allocate(f *os.File, off, n int64) error {
 	return pathError("allocate", f.Name(), errors.ErrUnsupported)
 }
 
-// DiskSpace returns the free space and the size of the file system that contains dir. It takes the
-// user's quota into account.
-func DiskSpace(dir string) (free, size uint64, err error) {
+// DiskSpace measures the file system that contains dir. It takes the user's quota into account.
+func DiskSpace(dir string) (space Space, err error) {
 	path, err := windows.UTF16PtrFromString(dir)
 	if err == nil {
-		err = windows.GetDiskFreeSpaceEx(path, &free, &size, nil)
+		err = windows.GetDiskFreeSpaceEx(path, &space.Free, &space.Size, nil)
 	}
 	if err != nil {
-		return 0, 0, pathError("free space of", dir, err)
+		return Space{}, pathError("free space of", dir, err)
 	}
-	return free, size, nil
+	return space, nil
 }
 
 // unlockFile does nothing, because child processes do not share the handle.
