@@ -32,5 +32,5 @@ const (
 	// Released is the version of the latest published release. Its meaning must never change,
 	// because deployed nodes and their logs depend on it. It is lower than Newest while the next
 	// release is in development.
-	Released = V5
+	Released = V6
 )
