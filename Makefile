@@ -472,7 +472,7 @@ bench-peers: $(if $(SERVER),,build) ## Benchmark VegaDB against Redis, Valkey an
 # disadvantage.
 .PHONY: bench-regression
 bench-regression: ## Compare the CPU time of the working tree with that of the last release, or
-## of commit FROM, on 14 core workloads (seven minutes). Fails if one has
+## of commit FROM, on 15 core workloads (ten minutes). Fails if one has
 ## regressed. Example: FROM=main ARGS="--only GET"
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
 	git archive --output "$$dir/source.tar" $(FROM) && tar -xf "$$dir/source.tar" -C "$$dir" && \

@@ -30,11 +30,16 @@ func regressionRows() []row {
 	}
 	pipelined := func(text string) commands { return commands{text: text, connections: 8, pipeline: 100} }
 	plain := func(text string) commands { return commands{text: text, connections: 50, pipeline: 1} }
+	filled := func(c commands) commands {
+		c.fill = setKey
+		return c
+	}
 
-	node := row{name: "one node", together: true}
+	node := row{name: "one node", setup: setup{oneCPU: true}, together: true}
 	add(&node, "pipelined SET", pipelined(setKey))
-	add(&node, "pipelined GET", pipelined(getKey))
-	add(&node, "GET, 50 clients", plain(getKey))
+	add(&node, "pipelined GET", filled(pipelined(getKey)))
+	add(&node, "pipelined GET of missing keys", pipelined("GET missing:__rand_int__"))
+	add(&node, "GET, 50 clients", filled(plain(getKey)))
 	add(&node, "pipelined collection writes", pipelined("HSET hash __rand_int__ __data__ ; "+
 		"ZADD ranks __rand_int__ m:__rand_int__ ; RPUSH list __data__ ; LPOP list"))
 	add(&node, "a token bucket script",
@@ -52,11 +57,11 @@ func regressionRows() []row {
 	for _, level := range []string{"linearizable", "lease"} {
 		reads := row{name: "three nodes, " + level, setup: cluster.setup, together: true}
 		reads.setup.readLevel = level
-		get := commands{text: getKey, fill: setKey, connections: 50, pipeline: 1}
+		get := filled(plain(getKey))
 		add(&reads, "GET, 50 clients", get)
 		get.port = atReplica
 		add(&reads, "GET at a follower", get)
-		add(&reads, "pipelined GET", pipelined(getKey))
+		add(&reads, "pipelined GET", filled(pipelined(getKey)))
 		rows = append(rows, reads)
 	}
 	return rows

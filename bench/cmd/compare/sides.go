@@ -47,15 +47,22 @@ type setup struct {
 	// yielding gives the servers a lower priority than the load generator, and keeps them from
 	// preempting each other. Requests then queue up at every server, as they would at saturation.
 	yielding bool
+	// oneCPU confines all servers to the same CPU. A virtual machine's CPUs can differ in speed by a
+	// third at the same moment, and a server that runs on one thread tends to stay on one of them.
+	oneCPU bool
 }
 
 const linkDelay = time.Millisecond
 
-// prefix returns the wrapper command, if any, that lowers a server's priority or slows down its
-// syncs.
+// prefix returns the wrapper command, if any, that lowers a server's priority, confines it to one CPU
+// or slows down its syncs.
 func (u setup) prefix() []string {
 	if u.yielding {
 		return strings.Fields("nice -n 15 chrt --batch 0")
+	}
+	if u.oneCPU {
+		// With a single processor, the Go runtime and the server would take other paths than usual.
+		return strings.Fields("env GOMAXPROCS=2 taskset --cpu-list 0")
 	}
 	if u.syncDelay == 0 {
 		return nil
