@@ -91,6 +91,13 @@ func (r *Router) probeIsolation(s *health.Sample) {
 	raiseIsolation(s, cmp.Or(state.Reason, state.What))
 }
 
+func (r *Router) probeFollowers(s *health.Sample) {
+	// An isolated router has a more urgent finding, which usually has the same cause.
+	if address := r.proxy.UnreachableFollower(); address != "" && r.State().Ready {
+		s.Raise(health.FollowerUnreachable, "cannot reach the node that advertises the address %s", address)
+	}
+}
+
 func raiseIsolation(s *health.Sample, why string) {
 	if why != "" {
 		s.Raise(health.ServerIsolated, "cannot serve its clients: %s", why)

@@ -343,6 +343,14 @@ groups:
           summary: "{{ or $labels.server $labels.job }}: A node or router cannot reach the leaders, or is no longer part of its cluster."
           description: "Requests fail on that server, which reports that it is not ready. Check its network in both directions, and read the reason in the finding."
           runbook: docs/runbook.md#server-isolated
+      - alert: VegaDBFollowerUnreachable
+        expr: max by (job, server) (vegadb_health{check="follower-unreachable"}) > 0
+        for: 300s
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ or $labels.server $labels.job }}: A router cannot reach a running node that currently leads no partition."
+          description: "Requests through that router will fail if the node becomes a leader. Correct the node's advertise-addr, or the network between the two."
+          runbook: docs/runbook.md#follower-unreachable
       - alert: VegaDBSnapshotsFailing
         expr: max by (job, server) (vegadb_health{check="snapshots-failing"}) > 0
         for: 0s

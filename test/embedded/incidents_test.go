@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
+	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
@@ -140,6 +141,23 @@ func TestIncident_BrokenLinksOfANodeAndARouter(t *testing.T) {
 		m.setLink(hostOf(1), hostOf(2), simnet.Path{Cut: true})
 		healthtest.Incident(t, health.LinkBroken, "db2 and db3", m.statusFindings(0),
 			func() { m.setLink(hostOf(1), hostOf(2), workingLink) })
+	})
+}
+
+func TestIncident_FollowerAdvertisesAWrongAddress(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		m.startRouter(func(c *config.Router) { c.Cluster = addrOf(0) }) // it learns the others' addresses
+		restartWith := func(address string) {
+			m.adjust = func(_ int, c *vegadb.Config) { c.AdvertiseAddr = address }
+			m.kill(2)
+			time.Sleep(10 * time.Second) // the other nodes take over its leaderships
+			m.relaunch(2)
+		}
+		m.admin(fmt.Sprintf(`{"op":"avoid","node":%q}`, m.nodes[2].Facts().Node.NodeID))
+		wrong := hostOf(2) + ":9999"
+		restartWith(wrong)
+		healthtest.Incident(t, health.FollowerUnreachable, wrong, m.statusFindings(0), func() { restartWith("") })
 	})
 }
 

@@ -4,25 +4,26 @@ import "time"
 
 // These checks are evaluated by each server for itself.
 const (
-	MemoryFull         Code = "memory-full"
-	PeerMemoryFull     Code = "peer-memory-full"
-	DiskFull           Code = "disk-full"
-	DiskStalled        Code = "disk-stalled"
-	FilesMissing       Code = "files-missing"
-	WriteBacklog       Code = "write-backlog"
-	BuffersFull        Code = "buffers-full"
-	WritesPaused       Code = "writes-paused"
-	AddressClaimed     Code = "address-claimed"
-	NoQuorum           Code = "no-quorum"
-	PubSubFailing      Code = "pubsub-failing"
-	MemoryLimitLowered Code = "memory-limit-lowered"
-	ServerIsolated     Code = "server-isolated"
-	SnapshotsFailing   Code = "snapshots-failing"
-	ArchiveGap         Code = "archive-gap"
-	ClientsTooSlow     Code = "clients-too-slow"
-	LoginsLockedOut    Code = "logins-locked-out"
-	ChangeLogGap       Code = "change-log-gap"
-	ClockJumped        Code = "clock-jumped"
+	MemoryFull          Code = "memory-full"
+	PeerMemoryFull      Code = "peer-memory-full"
+	DiskFull            Code = "disk-full"
+	DiskStalled         Code = "disk-stalled"
+	FilesMissing        Code = "files-missing"
+	WriteBacklog        Code = "write-backlog"
+	BuffersFull         Code = "buffers-full"
+	WritesPaused        Code = "writes-paused"
+	AddressClaimed      Code = "address-claimed"
+	NoQuorum            Code = "no-quorum"
+	PubSubFailing       Code = "pubsub-failing"
+	MemoryLimitLowered  Code = "memory-limit-lowered"
+	ServerIsolated      Code = "server-isolated"
+	FollowerUnreachable Code = "follower-unreachable"
+	SnapshotsFailing    Code = "snapshots-failing"
+	ArchiveGap          Code = "archive-gap"
+	ClientsTooSlow      Code = "clients-too-slow"
+	LoginsLockedOut     Code = "logins-locked-out"
+	ChangeLogGap        Code = "change-log-gap"
+	ClockJumped         Code = "clock-jumped"
 )
 
 // These texts follow a server's name in the summary of a finding.
@@ -117,6 +118,12 @@ var serverChecks = []Check{
 		Condition: "A node or router cannot reach the leaders, or is no longer part of its cluster.",
 		Effect:    "Requests fail on that server, which reports that it is not ready.",
 		Remedy:    "Check its network in both directions, and read the reason in the finding.",
+	},
+	{
+		Code: FollowerUnreachable, Severity: Warning, Delay: briefly, AlertAfter: 5 * time.Minute,
+		Condition: "A router cannot reach a running node that currently leads no partition.",
+		Effect:    "Requests through that router will fail if the node becomes a leader.",
+		Remedy:    "Correct the node's advertise-addr, or the network between the two.",
 	},
 	{
 		Code: SnapshotsFailing, Severity: Warning,
