@@ -90,7 +90,9 @@ func (s *side) workloadRound(ctx context.Context, target workload.Target, cfg wo
 // openRueidis connects to Redis with rueidis, the fastest Go client for Redis that we know of. Like
 // VegaDB's client, it automatically pipelines the calls from all goroutines.
 func openRueidis(addr string) (workload.Target, error) {
-	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableCache: true, ForceSingleClient: true})
+	c, err := rueidis.NewClient(rueidis.ClientOption{
+		InitAddress: []string{addr}, DisableCache: true, ForceSingleClient: true,
+	})
 	request := func(op *workload.Op) rueidis.Completed {
 		key := rueidis.BinaryString(op.Key)
 		if op.Kind == workload.Read {

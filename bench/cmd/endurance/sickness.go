@@ -274,7 +274,8 @@ func (p *patient) awaitFit(ctx context.Context) error {
 			return err
 		}
 	}
-	return p.await(ctx, "fit again", longestProbation+recoveryLimit, func(_ *wire.ClusterStatus, n *wire.NodeStatus) error {
+	const limit = longestProbation + recoveryLimit
+	return p.await(ctx, "fit again", limit, func(_ *wire.ClusterStatus, n *wire.NodeStatus) error {
 		if n.Fitness != nil || n.State != wire.NodeActive {
 			return fmt.Errorf("it is %s, and its fitness is %+v", n.State, n.Fitness)
 		}
