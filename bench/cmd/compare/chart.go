@@ -54,7 +54,7 @@ const subtitle = "Bars show medians, and whiskers and numbers show the range of 
 
 // Layout dimensions, in pixels.
 const (
-	chartWidth, margin       = 1000, 24
+	chartWidth, margin       = 1040, 24
 	headerHeight, footHeight = 76, 36
 	groupPadding, barSpacing = 10, 19
 	barLeft, barWidth        = 330, 150
