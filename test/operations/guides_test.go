@@ -27,6 +27,8 @@ var order = []string{
 	"Connect applications",
 	"Certificates",
 	"Check the status",
+	"Mute a check",
+	"Keep a node from leading",
 	"Remove a node",
 	"Planned maintenance",
 	"Replace a dead node",
