@@ -15,6 +15,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -338,6 +339,10 @@ func testSlowRead(t *testing.T, c *resptest.Client, named *command.Spec, a, b st
 		read, spec := buildRead(t, named, key.name)
 		if strings.HasPrefix(form, "EVAL") && spec.Flags&command.FlagNoScript != 0 {
 			continue
+		}
+		// GET serves a missing key or a small string without calling the function that blocks.
+		if spec.Tag == command.TagGet {
+			c.WantWords(fmt.Sprint(budget.Prompt+1), fmt.Sprint("SETRANGE ", key.name, " ", budget.Prompt, " x"))
 		}
 		// A cheap read such as HGET stays in its transaction's log entry unless the transaction has
 		// many reads, so add some. TestWork_BoundsTheTimeOfEveryCommand shows that only the size of
