@@ -413,7 +413,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ or $labels.server $labels.job }}: The volume that holds a node's data directory has little free space, or few free inodes."
-          description: "Undo reaches back less far, and writes will fail once the volume is full. Free up space on the volume, or enlarge it."
+          description: "Undo may reach back less far, and writes will fail once the volume is full. Free up space or inodes on the volume, or enlarge it."
           runbook: docs/runbook.md#disk-space-low
       - alert: VegaDBDisksSlow
         expr: max by (job, server) (vegadb_health{check="disks-slow"}) > 0

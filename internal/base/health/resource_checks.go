@@ -28,8 +28,8 @@ var resourceChecks = []Check{
 	{
 		Code: DiskSpaceLow, Severity: Warning, Delay: briefly, AlertAfter: 5 * time.Minute,
 		Condition: "The volume that holds a node's data directory has little free space, or few free inodes.",
-		Effect:    "Undo reaches back less far, and writes will fail once the volume is full.",
-		Remedy:    "Free up space on the volume, or enlarge it.",
+		Effect:    "Undo may reach back less far, and writes will fail once the volume is full.",
+		Remedy:    "Free up space or inodes on the volume, or enlarge it.",
 	},
 	{
 		Code: DisksSlow, Severity: Warning, Delay: briefly, AlertAfter: 5 * time.Minute,

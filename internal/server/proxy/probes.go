@@ -22,8 +22,8 @@ import (
 // The router also pings the other nodes, less often. It would otherwise notice a wrong advertised
 // address only when that node becomes a leader, which is usually during another failure.
 
-// unreachableAfter is how long pings to a leader must fail before the router concludes that the
-// problem is on its own side. If the leader had failed, the cluster would have replaced it or
+// unreachableAfter is how long pings to a node must fail before the router concludes that the
+// problem is on its own side. If the node had failed, the cluster would have replaced it or
 // marked it as down by then.
 const unreachableAfter = 5 * time.Second
 
