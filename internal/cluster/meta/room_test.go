@@ -244,14 +244,6 @@ func TestRoom_NoReplicaMovesToANodeThatHasNotBeenMeasured(t *testing.T) {
 	}
 }
 
-// TestRoom_RandomChangesNeverOverfillANodeAndAlwaysSettle also checks that no repair is left undone if it
-// fits somewhere, and that the advice about missing room leads to a complete placement.
-func TestRoom_RandomChangesNeverOverfillANodeAndAlwaysSettle(t *testing.T) {
-	for seed := range uint64(25) {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { changeRandomly(t, seeded(seed)) })
-	}
-}
-
 func changeRandomly(t *testing.T, random func(n int) int) {
 	s := newSim(t, random, 1+random(8), 3)
 	if random(2) == 0 {

@@ -3,6 +3,8 @@
 package meta
 
 import (
+	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -134,6 +136,50 @@ func TestSplitPolicy_ReplacingANodeCausesNoSplit(t *testing.T) {
 		if len(s.Placements) != before || len(s.Members) != nodes {
 			t.Fatalf("seed %d: after %q, %d nodes have %d partitions, want %d and %d as before",
 				seed, steps, len(s.Members), len(s.Placements), nodes, before)
+		}
+	}
+}
+
+// Whichever partitions are busy, no node may lead two of them while a replica of one of the two leads
+// none. The leaders must then stay in place while the load comes and goes.
+func TestPlan_SpreadsTheLeadersOfBusyPartitionsWithoutFlapping(t *testing.T) {
+	for seed := range uint64(suite.Size(12, 300)) {
+		draw := seeded(seed)
+		nodes := 3 + draw(4)
+		partitions := 2 + draw(11)
+		s := growInOneZone(t, nodes, partitions, 3)
+		s.losesSettings = false
+		busy := rand.New(rand.NewPCG(seed, 0)).Perm(partitions)[:2+draw(min(nodes, partitions)-1)]
+		leadersUnder := func(load int64) (leaders []ring.NodeID) {
+			s.busy = map[int]int64{}
+			for _, p := range busy {
+				s.busy[p] = load
+			}
+			s.runToConvergence()
+			for _, pl := range s.Placements {
+				leaders = append(leaders, pl.Target[0].Node)
+			}
+			return leaders
+		}
+		leaders := leadersUnder(oneCore / 4)
+		leadsBusy := map[ring.NodeID]int{}
+		for _, p := range busy {
+			leadsBusy[leaders[p]]++
+		}
+		for _, p := range busy {
+			idle := slices.ContainsFunc(s.Placements[p].Target, func(r Replica) bool { return leadsBusy[r.Node] == 0 })
+			if idle && leadsBusy[leaders[p]] > 1 {
+				t.Fatalf("seed %d: the leader of partition %d leads %d busy partitions although a replica is idle",
+					seed, p, leadsBusy[leaders[p]])
+			}
+		}
+		if !Forecast(s.State, ViewOf(s.State)).KeepsTargets {
+			t.Fatal("KeepsTargets = false after the leaders have moved, want true")
+		}
+		for _, load := range []int64{minBusy / 2, oneCore, 0, oneCore / 4} {
+			if got := leadersUnder(load); !slices.Equal(got, leaders) {
+				t.Fatalf("at a load of %v, the leaders changed from %v to %v", load, leaders, got)
+			}
 		}
 	}
 }

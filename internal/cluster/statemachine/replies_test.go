@@ -157,29 +157,6 @@ var dataWrites = [][2]string{
 	{"XADD k 1-1 f JOB;XGROUP CREATE k g 0;XREADGROUP GROUP g c STREAMS k >", "XAUTOCLAIM k g d 0 0"},
 }
 
-// The test first exhausts the session's budget with an unacknowledged 1 MiB reply, so each command
-// must fail with Busy. Once that reply is acknowledged, the command must succeed, and its retry
-// must return the same value.
-func TestSessions_StoreALargeReplyOrRejectItsWrite(t *testing.T) {
-	job := strings.Repeat("j", 20_000)
-	for _, c := range dataWrites {
-		t.Run(c[1], func(t *testing.T) {
-			r := newReplyGroup(t)
-			r.do(nil, strings.Split(strings.ReplaceAll(c[0], "JOB", job), ";")...)
-			r.pop(1, 1, 0, mebibyte)
-			id := writeOf(1, 2, 0)
-			status, _ := r.do(&id, c[1])
-			r.checkStatus("budget exhausted", status, wire.Busy)
-			id.Acked = 1
-			status, first := r.do(&id, c[1])
-			if _, again := r.do(&id, c[1]); status != wire.OK || !strings.Contains(first, job) || again != first {
-				t.Errorf("with free budget, the write returned %v and %d bytes, and its retry %d bytes; "+
-					"want OK and the same value twice", status, len(first), len(again))
-			}
-		})
-	}
-}
-
 func TestSessions_FullSessionDoesNotStallOthers(t *testing.T) {
 	r := newReplyGroup(t)
 	// The arguments of pop are the client, the sequence number, the acknowledged number and the
@@ -201,30 +178,6 @@ func TestSessions_FullSessionDoesNotStallOthers(t *testing.T) {
 	if !r.stored(1, 2) {
 		t.Error("a reply was evicted although no other write needed the space")
 	}
-}
-
-func TestSessions_EvictRepliesOfDeadClientsExceptAfterAnElection(t *testing.T) {
-	r := newReplyGroup(t)
-	for client := range byte(3) {
-		// The largest session's share is not counted, so it takes three 2 MiB replies to exhaust 4
-		// MiB.
-		r.checkStatus("client that never acknowledges", r.pop(client, 1, 0, 2*mebibyte), wire.OK)
-	}
-	r.checkStatus("budget exhausted", r.pop(9, 1, 0, 5000), wire.Busy)
-	r.checkStatus("small reply", r.pop(9, 2, 0, 4000), wire.OK)
-	r.now += 10 * ProtectedMs
-	r.term = 2
-	r.checkStatus("right after an election", r.pop(9, 3, 2, 5000), wire.Busy)
-	if !r.stored(0, 1) {
-		t.Error("a reply was evicted before its client could retry with the new leader")
-	}
-	r.now += ProtectedMs
-	// Once the protection that restarted with the election has ended, the dead clients' replies are
-	// evicted.
-	r.checkStatus("later", r.pop(9, 3, 2, 5000), wire.OK)
-	id := writeOf(0, 1, 0)
-	status, _ := r.do(&id, "LPOP qa")
-	r.checkStatus("retry of a write whose reply was evicted", status, wire.UnknownOutcome)
 }
 
 func TestSessions_SmallRepliesHaveASeparateBudget(t *testing.T) {

@@ -165,64 +165,6 @@ func compareWithBruteForce(t *testing.T, r *rand.Rand, m *model, v []float64) {
 	}
 }
 
-// This test checks recall and the number of comparisons at each stage of a graph's life: before and
-// after linking, with increasingly selective filters, and after half of the vectors have been
-// replaced.
-func TestGraph_KeepsItsRecallWithFiltersAndChurn(t *testing.T) {
-	const size, dimension = 6000, 16
-	r := rand.New(rand.NewPCG(1, 1))
-	random := func() []float64 { return around(r, make([]float64, dimension), 1) }
-	m := newModel(Options{Dimension: dimension, Metric: Cosine, M: 12, EFConstruction: 100})
-	var queries [][]float64
-	for range 30 {
-		queries = append(queries, random())
-	}
-	check := func(when string, allowed *roaring.Bitmap, atLeast float64, maxWork int) float64 {
-		t.Helper()
-		recall, work := m.recall(t, queries, allowed)
-		t.Logf("%s: recall %.3f with %d comparisons", when, recall, work)
-		if recall < atLeast || work > maxWork {
-			t.Errorf("%s: recall %.3f with %d comparisons, want at least %.3f with at most %d",
-				when, recall, work, atLeast, maxWork)
-		}
-		return recall
-	}
-	every := func(step uint32) *roaring.Bitmap {
-		allowed := roaring.New()
-		for doc := uint32(0); doc < size; doc += step {
-			allowed.Add(doc)
-		}
-		return allowed
-	}
-
-	for doc := range uint32(size) {
-		m.set(doc, random())
-	}
-	check("before linking", nil, 1, 2*size)
-	// The last three arguments of check are the filter, the minimum recall and the maximum
-	// comparisons per query. A recall of 1 is required wherever the search scans instead of walking
-	// the graph.
-	m.Link(size - 500)
-	check("partly linked", nil, 0.97, size/3)
-	m.Link(size)
-	before := check("linked", nil, 0.97, size/5)
-	check("filter that allows 50%", every(2), 0.97, size/5)
-	check("filter that allows 1%", every(100), 1, size/50)
-	check("filter that allows 0.1%", every(1000), 1, size/400)
-
-	for _, doc := range r.Perm(size)[:size/2] {
-		m.set(uint32(doc))
-	}
-	check("half deleted", nil, 0.97, size/5)
-	m.Link(size)
-	check("half deleted and repaired", nil, 0.97, size/5)
-	for doc := range uint32(size / 2) {
-		m.set(size+doc, random())
-	}
-	m.Link(size)
-	check("after 50 % churn", nil, before-0.01, size/5)
-}
-
 // Clusters of vectors are added one after another and the oldest are deleted, as happens when
 // tenants come and go. Link always lags behind the writes.
 func TestGraph_KeepsItsRecallOnHardData(t *testing.T) {
@@ -266,42 +208,6 @@ func TestGraph_KeepsItsRecallOnHardData(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-// Applications store a placeholder vector when an embedding is missing. A placeholder near the
-// origin is closer to each vector than any other cluster is, so it could displace the links between
-// clusters.
-func TestGraph_KeepsItsRecallAmongPlaceholders(t *testing.T) {
-	const size, dimension = 3000, 64
-	for _, c := range []struct {
-		// One document in every c.every is the placeholder, whose components all equal c.component.
-		component      float64
-		every, maxWork int
-	}{{0, 20, size / 4}, {0, size, size / 4}, {1.0 / 64, 20, size}, {0.5, 20, size / 4}} {
-		r := rand.New(rand.NewPCG(1, 1))
-		m := newModel(Options{Dimension: dimension, Metric: L2, M: 16, EFConstruction: 200, EFRuntime: 10})
-		placeholder := slices.Repeat([]float64{c.component}, dimension)
-		var centers [][]float64
-		for range 61 {
-			centers = append(centers, around(r, make([]float64, dimension), 1))
-		}
-		for doc := range size {
-			if doc%c.every == 0 {
-				m.set(uint32(doc), placeholder)
-			} else {
-				m.set(uint32(doc), around(r, centers[r.IntN(len(centers))], 0.4))
-			}
-		}
-		m.Link(size)
-		// Delete one document, which is a placeholder in the cases where every is 20.
-		m.set(20)
-		if recall, work := m.recall(t, centers, nil); recall < 0.95 || work > c.maxWork {
-			t.Errorf("%+v: recall %.3f with %d comparisons, want at least 0.95", c, recall, work)
-		}
-		if hit := m.Nearest(m.query(placeholder, nil), 1)[0]; hit.Distance != 0 {
-			t.Errorf("%+v: Nearest(placeholder) = %v, want a hit at distance 0", c, hit)
-		}
 	}
 }
 

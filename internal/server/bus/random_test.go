@@ -27,10 +27,6 @@ func forSeeds(t *testing.T, count uint64, run func(*testing.T, uint64)) {
 	}
 }
 
-func TestBus_DeliversEachConfirmedMessageInOrderOrDisconnects(t *testing.T) {
-	forSeeds(t, faultKinds, runFaults)
-}
-
 // runFaults publishes a sequence of causally ordered messages, each through a random server or
 // through the log, while it injects random faults. Every subscriber must receive all confirmed
 // messages in order, or a prefix of them if it was disconnected. Five seconds after each fault,

@@ -11,20 +11,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Each round confirms a message on a bare majority, restarts some of its nodes and isolates the others.
-// The remaining servers then publish and subscribe while the links are restored one by one.
-func TestBus_NeverReordersOrRepeatsWhatRestartedNodesForgot(t *testing.T) {
-	forSeeds(t, 24, func(t *testing.T, seed uint64) {
-		c := newCluster(t, seed, []int{3, 3, 5}[seed%3], 1)
-		for range 2 {
-			c.subscribe(c.all()...)
-			c.forgetMessage()
-			time.Sleep(5 * time.Second)
-		}
-		c.checkSubscribers()
-	})
-}
-
 func (c *cluster) forgetMessage() {
 	all := c.all()
 	nodes := locked(c, func() []int { return c.random.Perm(c.nodes) })

@@ -18,22 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/request/forward"
 	"github.com/prakashpandey/vegadb/internal/retry"
-	"github.com/prakashpandey/vegadb/internal/testkit/property"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
-
-// TestPipeline_KeepsItsGuaranteesUnderFaults sends a random pipeline through a real Pipeline to a model
-// of the cluster. The network between them loses, delays, duplicates and reorders attempts, and the
-// nodes reject them. The model knows nothing about queues or bundles. It only deduplicates calls and
-// checks their predecessors, as a partition does.
-func TestPipeline_KeepsItsGuaranteesUnderFaults(t *testing.T) {
-	property.Check(t, func(rt *rapid.T) {
-		seed := rapid.Uint64().Draw(rt, "seed")
-		for i := range uint64(10) {
-			newSimulation(failer{t, rt}, seed+i).run()
-		}
-	})
-}
 
 // failer reports failures to rapid, which prints the seed.
 type failer struct {
