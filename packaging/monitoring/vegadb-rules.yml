@@ -196,8 +196,8 @@ groups:
         for: 60s
         labels: {severity: page}
         annotations:
-          summary: "{{ or $labels.server $labels.job }}: The change log has lost records, and no snapshot has been taken since."
-          description: "Recent mistakes cannot be undone. Give the nodes larger or faster disks."
+          summary: "{{ or $labels.server $labels.job }}: A gap in the change log has no snapshot after it on any node that responds."
+          description: "Recent mistakes cannot be undone. Bring back any node that is down. If none is, give the nodes larger or faster disks."
           runbook: docs/runbook.md#undo-unusable
       - alert: VegaDBArchiveUnusable
         expr: max by (job, server) (vegadb_health{check="archive-unusable"}) > 0

@@ -194,9 +194,9 @@ var clusterChecks = []Check{
 	},
 	{
 		Code: UndoUnusable, Severity: Critical, Scope: OnCluster, Delay: settleTime, AlertAfter: time.Minute,
-		Condition: "The change log has lost records, and no snapshot has been taken since.",
+		Condition: "A gap in the change log has no snapshot after it on any node that responds.",
 		Effect:    "Recent mistakes cannot be undone.",
-		Remedy:    "Give the nodes larger or faster disks.",
+		Remedy:    "Bring back any node that is down. If none is, give the nodes larger or faster disks.",
 	},
 	{
 		Code: ArchiveUnusable, Severity: Critical, Scope: OnCluster, Delay: settleTime, AlertAfter: time.Minute,

@@ -82,7 +82,7 @@ func (o observer) merge(all reports, others running) *wire.ClusterStatus {
 			}
 		}
 	}
-	s.ChangeLog = changeLogStatus(len(s.Partitions), all)
+	s.ChangeLog = changeLogStatus(s.Partitions, all)
 	s.Archive = archiveStatus(view, s.Partitions, all)
 	return s
 }

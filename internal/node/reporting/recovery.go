@@ -22,11 +22,13 @@ import (
 //     apply the records to.
 //   - Retention holds: requests by an undo to keep old records from being deleted.
 //   - Stalls: periods during which a cross-partition transaction waited unusually long to commit.
-func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
+func changeLogStatus(partitions []wire.PartitionStatus, all reports) *wire.ChangeLogStatus {
 	var spans []changelog.Span
 	var holds []changelog.RetentionHold
 	var stalls []changelog.Stall
-	for _, r := range all {
+	responded := map[string]bool{}
+	for id, r := range all {
+		responded[id.String()] = true
 		stalls = append(stalls, r.Stalls...)
 		spans = append(spans, r.ChangeLog...)
 		holds = append(holds, r.Holds...)
@@ -36,7 +38,7 @@ func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 	}
 	// since is the earliest restorable time, and withoutBase lists the partitions that cannot be
 	// restored because they have no base snapshot.
-	since, withoutBase := changelog.Reach(partitions, spans, stalls)
+	since, withoutBase := changelog.Reach(len(partitions), spans, stalls)
 	s := &wire.ChangeLogStatus{SinceMs: since, WithoutBase: withoutBase}
 	s.UndoFinished = len(holds) > 0
 	for _, h := range holds {
@@ -45,12 +47,22 @@ func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 		s.HeldMs = min(cmp.Or(s.HeldMs, h.Time), h.Time)
 		s.HeldUntilMs = max(s.HeldUntilMs, h.Until)
 	}
-	// A partition with no records at all is not a problem of the change log. Either it is being
-	// split off, or none of its nodes responded.
 	newest := changelog.NewestSpans(spans)
-	if slices.ContainsFunc(withoutBase, func(partition int) bool { return newest[partition].Last > 0 }) {
-		s.Problem = "the change log has lost records, and no snapshot has been taken since. If this " +
-			"persists, give the nodes larger or faster disks; their logs show the cause"
+	isSilent := func(r wire.ReplicaStatus) bool { return !responded[r.Node] }
+	for _, number := range withoutBase {
+		switch {
+		case newest[number].Last == 0:
+			// A partition with no records at all is not a problem of the change log. Either it is
+			// being split off, or none of its nodes responded.
+		case slices.ContainsFunc(partitions[number].Replicas, isSilent):
+			// The base snapshot may be on a node that did not respond.
+			s.Problem = fmt.Sprintf("the nodes that respond have no complete change log of partition %d. "+
+				"Bring back its other replicas", number)
+		default:
+			s.Problem = "the change log has lost records, and no snapshot has been taken since. If this " +
+				"persists, give the nodes larger or faster disks; their logs show the cause"
+			return s
+		}
 	}
 	return s
 }

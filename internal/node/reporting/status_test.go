@@ -3,6 +3,7 @@ package reporting
 import (
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
@@ -151,9 +152,18 @@ func TestUnusable_ListsOnlyRecoveryFeaturesInUse(t *testing.T) {
 func TestChangeLogStatus_ReportsAGapWithoutABaseSnapshot(t *testing.T) {
 	// The only partition has records up to index 5, but no base snapshot to apply them to.
 	gap := changelog.Span{Last: 5, Since: changelog.NoBaseSnapshot}
-	s := changeLogStatus(1, reports{self: {ChangeLog: []changelog.Span{gap}}})
-	if s.Problem == "" || len(s.WithoutBase) != 1 || changeLogStatus(1, reports{self: {}}) != nil {
-		t.Errorf("changeLogStatus = %+v, want a problem and 1 partition in WithoutBase (and nil "+
-			"without a change log)", s)
+	partitions := []wire.PartitionStatus{{Replicas: []wire.ReplicaStatus{{Node: self.String()}}}}
+	all := reports{self: {ChangeLog: []changelog.Span{gap}}}
+	if s := changeLogStatus(partitions, all); !strings.Contains(s.Problem, "lost records") || len(s.WithoutBase) != 1 {
+		t.Errorf("changeLogStatus() = %+v, want lost records and 1 partition in WithoutBase", s)
+	}
+	if s := changeLogStatus(partitions, reports{self: {}}); s != nil {
+		t.Errorf("changeLogStatus() without a change log = %+v, want nil", s)
+	}
+
+	// A replica that does not respond may have the missing snapshot, so the disks are not to blame.
+	partitions[0].Replicas = append(partitions[0].Replicas, wire.ReplicaStatus{Node: "down"})
+	if s := changeLogStatus(partitions, all); !strings.Contains(s.Problem, "Bring back its other replicas") {
+		t.Errorf("changeLogStatus() while a replica is down = %+v, want the advice to bring it back", s)
 	}
 }
