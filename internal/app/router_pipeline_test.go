@@ -278,7 +278,8 @@ func TestPipeline_KeepsItsOrderWithinAPartition(t *testing.T) {
 		var sent []string
 		for i := range 300 {
 			format := []string{"SET %s 1", "GET %s", "GETSET %s 1", "LRANGE %s 0 1", "MGET %s", "DEL %s"}[r.IntN(6)]
-			sent = append(sent, fmt.Sprintf(format, f.keyIn(r.IntN(2), i)))
+			number := i + 1000*r.IntN(2) // neighboring keys differ in length too
+			sent = append(sent, fmt.Sprintf(format, f.keyIn(r.IntN(2), number)))
 		}
 		c.SendAll(sent...)
 		for range sent {

@@ -119,6 +119,10 @@ func TestSecondStep_DetectsEveryChangeSinceTheFirst(t *testing.T) {
 		if isCurrent("a", func() { l.send("SET #a changed").WantNext("+OK") }) {
 			t.Error("Confirm reported an overwritten key as unchanged")
 		}
+		l.send("SET #deleted old").WantNext("+OK")
+		if isCurrent("deleted", func() { l.send("DEL #deleted").WantNext(1) }) {
+			t.Error("Confirm reported a deleted key as unchanged")
+		}
 		if isCurrent("absent", func() { l.send("SET #absent 1; DEL #absent").WantNext("+OK", 1) }) {
 			t.Error("Confirm reported a key that was created and deleted as unchanged")
 		}
