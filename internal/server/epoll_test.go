@@ -126,6 +126,15 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	}
 	defer func() { t.Logf("%d of %d commands were served", h.Server.Stats.Snapshot().Calls, 102*n) }()
 	suite.Eventually(t, "all commands are served", func() bool { return h.Server.Stats.Snapshot().Calls == uint64(102*n) })
+	// A command is counted before the log is synced, but a connection is idle only once it has sent
+	// all of its replies.
+	replies := make([]byte, 101*len("+OK\r\n")+len("*4\r\n")+4*len("$-1\r\n"))
+	for _, fd := range fds {
+		suite.Eventually(t, "all replies have arrived", func() bool {
+			got, _, _ := unix.Recvfrom(fd, replies, unix.MSG_PEEK|unix.MSG_DONTWAIT)
+			return got == len(replies)
+		})
+	}
 	active := memoryInUse()
 	// Run the reaper, which frees the buffers of idle connections.
 	h.Clock.Advance(2 * session.TrimAfter)
