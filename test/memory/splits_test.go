@@ -60,13 +60,17 @@ func (r *row) splitWithoutSnapshots(t *testing.T) {
 	snapshots := filepath.Join(follower.DataDir, "snapshots")
 	must(t, follower.Pause())
 	must(t, os.Rename(snapshots, snapshots+".away"))
+	must(t, os.WriteFile(snapshots, nil, 0o600)) // or else the node would create the directory again
 	r.splitOnce(t)
 	must(t, follower.Resume())
 	timeutil.Sleep(t.Context(), time.Second) // let the follower apply the split first
 	// The hash tag puts every key in slot 3300, which stays in the old partition.
 	lowerHalf := &writer{dataType: cache, tag: "{b}"}
 	must(t, lowerHalf.run(stepContext(t), c, r.cgroupBytes/4*3, true))
+	must(t, follower.Pause())
+	must(t, os.Remove(snapshots))
 	must(t, os.Rename(snapshots+".away", snapshots))
+	must(t, follower.Resume())
 }
 
 // crashAfterFirstSnapshot kills a follower that has written a snapshot of the new partition but not
