@@ -3,6 +3,7 @@
 package auth
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
+
+var modelSeeds = flag.Uint64("seeds", 90, "number of random runs of the users file model")
 
 func TestFile_RandomEditsAndCommandsAgreeWithAModel(t *testing.T) {
 	for seed := range *modelSeeds {

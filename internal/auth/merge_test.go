@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -270,8 +269,6 @@ func (m *fileModel) deliver(n *testNode) {
 		}
 	}
 }
-
-var modelSeeds = flag.Uint64("seeds", 90, "number of random runs of the users file model")
 
 // A command hashes a password with a new salt, so one password can have several hashes.
 func TestFile_RemovedPasswordIsRevokedEvenIfACommandSetItAgain(t *testing.T) {
