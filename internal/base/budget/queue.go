@@ -32,6 +32,7 @@ type queue struct {
 	stopped    bool
 	barred     barrier // whom the current waiters hold back
 	peak       peak
+	shortage   shortage
 }
 
 // A waiter is a lease in the queue.
@@ -158,7 +159,10 @@ func (q *queue) pass(now time.Duration) (finished []*waiter, deadline time.Durat
 			u = q.usage()
 		case !w.isInput && q.take(l, w.size, (!q.barred.stops(c) && c.fits(u)) || c.breaksDeadlock(l, u)):
 			l.grant = l.used + w.size
+			q.shortage = shortage{}
 			u = q.usage()
+		case !w.isInput && q.wouldNotFitAlone(w, u) && q.shortage.observe(now) >= peakPeriod:
+			w.result = ErrTooLarge
 		case now < w.deadline:
 			if !w.isInput {
 				q.barred.add(c, u)

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -407,6 +408,50 @@ func TestQueue_PassingShortageDoesNotMakeARequestTooLarge(t *testing.T) {
 			t.Errorf("during a lasting shortage, Wait = %v, want ErrTooLarge", err)
 		}
 	})
+}
+
+// spareProcess is a process that can spare a changing amount of memory for buffers.
+type spareProcess struct {
+	unlimited
+	spare atomic.Int64
+}
+
+func (p *spareProcess) MinBufferCapacity() int64   { return 0 }
+func (p *spareProcess) BufferCapacity(int64) int64 { return p.spare.Load() }
+
+// A forwarded script waits briefly, and is then sent again. Enough memory seems to be free while it
+// runs, but never while it waits. No other client is to blame, so its sender must be told to stop.
+func TestQueue_RequestThatNeverFitsAloneIsTooLarge(t *testing.T) {
+	const need = testLimit / 16 * 13
+	tests := map[string]struct {
+		pause time.Duration // between the waits
+		want  error
+	}{
+		"a lasting shortage":      {time.Second, ErrTooLarge},
+		"several short shortages": {peakPeriod * 3 / 4, ErrWaited},
+	}
+	for name, test := range tests {
+		synctest.Test(t, func(t *testing.T) {
+			process := new(spareProcess)
+			b := newTestBudget()
+			b.Within(process, func() int64 { return testLimit / 4 })
+			start := time.Now()
+			err := ErrWaited
+			for err == ErrWaited && time.Since(start) < MaxWait {
+				process.spare.Store(testLimit)
+				b.CapacityChanged()
+				time.Sleep(test.pause)
+				process.spare.Store(testLimit / 8 * 7)
+				result := make(chan error, 1)
+				lease := openAccount(b).Lease()
+				lease.Await(need, time.Second, func(err error) { result <- err })
+				err = <-result
+			}
+			if took := time.Since(start); err != test.want || took < peakPeriod {
+				t.Errorf("%s: the last wait ended after %v with %v, want %v", name, took, err, test.want)
+			}
+		})
+	}
 }
 
 // The beginnings of the waiting requests have filled the budget. They must be served anyway, but not

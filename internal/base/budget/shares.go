@@ -203,3 +203,24 @@ func (q *queue) maxLease(now time.Duration, u usage) int64 {
 
 // A peak holds the results of maxLease in the last two periods, during which the limit was unchanged.
 type peak struct{ period, limit, current, previous int64 }
+
+// wouldNotFitAlone reports whether w would have to wait even if no other client held any memory.
+func (q *queue) wouldNotFitAlone(w *waiter, u usage) bool {
+	others := q.budget.Used() - q.budget.Pool.Used() - w.lease.account.Held()
+	return int64(w.need) > max(u.free+others, u.share(guaranteedShare))
+}
+
+// A shortage is a period in which waiting requests would not have fit even alone. It complements
+// maxLease for a script, which is known only to need a little more than was free when it was stopped,
+// and therefore stays below the peak. The queue keeps this state, because a forwarded request waits
+// only briefly, and returns with a new lease.
+type shortage struct{ began, lastSeen time.Duration }
+
+// observe records that the shortage exists now, and returns how long it has lasted.
+func (s *shortage) observe(now time.Duration) time.Duration {
+	if s.lastSeen == 0 || now-s.lastSeen > peakPeriod/2 {
+		s.began = now
+	}
+	s.lastSeen = now
+	return now - s.began
+}
