@@ -86,34 +86,35 @@ func TestPanic_OperatorRecoversTheDataWithoutTheEntry(t *testing.T) {
 	}
 }
 
-// awaitCrash waits for a node to crash, and stops the others. It checks that the node crashes again
-// when all nodes are restarted, and returns the entry that the crash messages name.
+// awaitCrash waits for a node to crash, and stops the others. It checks that a node crashes again
+// when all nodes are restarted, and returns the entry that the crash messages name. That need not be
+// the same node: once two others have crashed, the last one cannot learn that the entry is committed.
 func awaitCrash(t *testing.T, c *clustertest.Cluster) (entry string) {
 	message := regexp.MustCompile(`partition (\d+) from applying the log entry at index (\d+) \(commands: HSET\)`)
-	for round := range 2 {
-		var match []string
-		suite.Eventually(t, "a node has crashed", func() bool {
-			for _, n := range c.Nodes() {
-				log := n.Log(1000)
-				if strings.Contains(log, "poison") {
-					t.Fatalf("the log of %v contains a value:\n%s", n, log)
-				}
-				if all := message.FindAllStringSubmatch(log, -1); len(all) > round {
-					match = all[round]
-				}
+	crashes := func() (all [][]string) {
+		for _, n := range c.Nodes() {
+			log := n.Log(10_000)
+			if strings.Contains(log, "poison") {
+				t.Fatalf("the log of %v contains a value:\n%s", n, log)
 			}
-			return match != nil
-		})
-		entry = fmt.Sprint(match[1], ":", match[2])
+			all = append(all, message.FindAllStringSubmatch(log, -1)...)
+		}
+		return all
+	}
+	killAll := func() {
 		for _, n := range c.Nodes() {
 			n.Kill()
-			if round > 0 {
-				continue
-			}
-			if err := n.Launch(); err != nil {
-				t.Fatal(err)
-			}
 		}
 	}
-	return entry
+	suite.Eventually(t, "a node has crashed", func() bool { return len(crashes()) > 0 })
+	killAll()
+	before := crashes()
+	for _, n := range c.Nodes() {
+		if err := n.Launch(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	suite.Eventually(t, "a node has crashed after the restart", func() bool { return len(crashes()) > len(before) })
+	killAll()
+	return fmt.Sprint(before[0][1], ":", before[0][2])
 }
