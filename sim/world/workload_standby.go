@@ -27,11 +27,12 @@ import (
 // standby into an independent cluster and compares all of its data.
 type standbyWorkload struct {
 	*user
-	second *World
-	target *client.Client
-	stop   context.CancelFunc
-	claims []claim
-	copies int // number of full copies that the operator has started
+	second   *World
+	target   *client.Client
+	follower *standby.Follower
+	stop     context.CancelFunc
+	claims   []claim
+	copies   int // number of full copies that the operator has started
 }
 
 // A claim is a state that was read from a standby or an archive. It must contain all writes up to
@@ -58,8 +59,23 @@ func (w *World) startStandby() {
 	if l.second.startCluster() {
 		l.target = l.second.clients[0].client
 		go l.follow(ctx)
-		time.Sleep(100 * time.Millisecond) // every node must respond when a cluster becomes a standby
+		l.awaitFirstCopy()
 	}
+}
+
+// awaitFirstCopy waits until the follower has begun to copy. The faults must not start earlier,
+// because every node must respond when a cluster becomes a standby, and nobody replaces a node that
+// the standby loses.
+func (l *standbyWorkload) awaitFirstCopy() {
+	time.Sleep(100 * time.Millisecond)
+	ctx, cancel := timeLimit(time.Minute)
+	defer cancel()
+	l.w.eventually(ctx, "starting the standby", func() error {
+		if status := l.follower.Status(); !status.Copying && status.Complete.IsZero() {
+			return errors.New("the follower has not begun to copy")
+		}
+		return nil
+	})
 }
 
 // follow runs the follower until ctx is done. It also acts as an operator who starts a new full
@@ -67,7 +83,8 @@ func (w *World) startStandby() {
 func (l *standbyWorkload) follow(ctx context.Context) {
 	w := l.w
 	for { // Replace also deletes the keys that World.awaitWritable wrote
-		err := (&standby.Follower{Source: l.client, Target: l.target, Replace: true}).Run(ctx)
+		l.follower = &standby.Follower{Source: l.client, Target: l.target, Replace: true}
+		err := l.follower.Run(ctx)
 		switch {
 		case err == nil, ctx.Err() != nil:
 			return
