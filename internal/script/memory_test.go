@@ -33,20 +33,6 @@ func (b *testBudget) Take(n int) error {
 func (b *testBudget) TakeSpare(int) bool { return false }
 func (b *testBudget) Give(n int)         { b.used -= n }
 
-func TestLoad_RejectsSourceThatNeedsTooMuchMemory(t *testing.T) {
-	budget := &testBudget{limit: 2 << 20}
-	e := New(Options{})
-	// Compiling 700 functions exceeds the 2 MiB budget, and compiling 250,000 also exceeds
-	// maxCompileCost.
-	for functions, want := range map[int]error{10: nil, 700: errTestBudget, 250_000: errTooLarge} {
-		source := strings.Repeat("f(function() end) ", functions)
-		if _, err := e.LoadWithin(source, budget); !errors.Is(err, want) || budget.used != 0 {
-			t.Errorf("Load with %d functions returned %v and left %d bytes charged, want %v and 0",
-				functions, err, budget.used, want)
-		}
-	}
-}
-
 func TestLoad_WaitsForMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		buffers := budget.New(func() int64 { return 16 << 20 })

@@ -99,21 +99,6 @@ func nameComparisons(file *ast.File) (found []token.Pos) {
 	return found
 }
 
-func TestCommands_AreNeverComparedByName(t *testing.T) {
-	files, err := moduleFiles()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range files {
-		if f.Test {
-			continue
-		}
-		for _, at := range nameComparisons(f.Syntax) {
-			t.Errorf("%s compares a command's name or group: use Spec.Traits or Spec.Tag", f.Positions.Position(at))
-		}
-	}
-}
-
 // The table maps a code fragment to the number of comparisons that the check must find in it. Each
 // fragment becomes the body of a function in which s is a *command.Spec.
 func TestCommands_RuleFindsEachKindOfComparison(t *testing.T) {

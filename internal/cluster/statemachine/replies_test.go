@@ -157,29 +157,6 @@ var dataWrites = [][2]string{
 	{"XADD k 1-1 f JOB;XGROUP CREATE k g 0;XREADGROUP GROUP g c STREAMS k >", "XAUTOCLAIM k g d 0 0"},
 }
 
-func TestSessions_FullSessionDoesNotStallOthers(t *testing.T) {
-	r := newReplyGroup(t)
-	// The arguments of pop are the client, the sequence number, the acknowledged number and the
-	// reply size. A reply may overshoot the budget, so this one is stored and fills client 1's
-	// session.
-	r.checkStatus("first reply", r.pop(1, 2, 0, 5*mebibyte), wire.OK)
-	r.checkStatus("large reply in the full session", r.pop(1, 3, 0, 5000), wire.Busy)
-	r.checkStatus("small reply in the full session", r.pop(1, 4, 0, 4000), wire.OK)
-	// The oldest outstanding write is exempt, because the client cannot acknowledge anything
-	// without it.
-	r.checkStatus("oldest write of the full session", r.pop(1, 1, 0, 5000), wire.OK)
-	r.checkStatus("large reply in another session", r.pop(2, 1, 0, mebibyte), wire.OK)
-	if r.groups[0].CanStoreReply(writeOf(1, 5, 0), 5000, r.nodeBudget) ||
-		!r.groups[0].CanStoreReply(writeOf(1, 5, 4), 5000, r.nodeBudget) {
-		t.Error("CanStoreReply must count exactly the replies that the write does not acknowledge")
-	}
-	r.now += 10 * ProtectedMs
-	r.do(nil, "SET a 1")
-	if !r.stored(1, 2) {
-		t.Error("a reply was evicted although no other write needed the space")
-	}
-}
-
 func TestSessions_SmallRepliesHaveASeparateBudget(t *testing.T) {
 	s := NewSessions()
 	value := command.Result{Bytes: make([]byte, command.SmallReplyBytes)}

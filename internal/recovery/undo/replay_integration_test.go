@@ -4,11 +4,16 @@ package undo
 
 import (
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // Each history contains a huge value and is replayed twice, the second time without any free
@@ -68,6 +73,90 @@ func TestReplay_LoadsOnlyDependenciesOfSelectedKeys(t *testing.T) {
 		}
 		if err := j.replay(c.only, func() int64 { return 0 }); errors.Is(err, ErrMemory) != c.needsBig {
 			t.Errorf("%s: replay without free memory = %v, want ErrMemory: %v", c.name, err, c.needsBig)
+		}
+	}
+}
+
+// The test generates random histories with multi-key commands, expiry, flushes, swaps and a split.
+// Replaying only a selection of keys must give those keys the same values as executing the whole
+// history did.
+func TestReplay_SelectedKeysMatchTheFullState(t *testing.T) {
+	names := []string{"a", "ab", "b", "c"} // b and c hash to the lower half of the slots, a to the upper half
+	// In a template, A, B and C stand for random keys, and N for a random digit.
+	templates := []string{
+		"SET A N", "SET A N PX 40", "DEL A", "APPEND A N", "INCR A", "PEXPIRE A 40", "PERSIST A", "RENAME A B",
+		"RENAMENX A B", "COPY A B", "COPY A B REPLACE", "VEGA MOVE A B", "RPUSH A N", "LPOP A", "LMOVE A B LEFT LEFT",
+		"SADD A N", "SMOVE A B N", "SUNIONSTORE A B C", "SDIFFSTORE A A B", "ZADD A N N", "ZUNIONSTORE A 2 B C",
+		"BITOP XOR A B C", "MSETNX A N B N", "MSETEX 2 A N B N XX KEEPTTL", "HSET A N N", "SORT A BY nosort STORE B",
+	}
+	seed := suite.Seed(t)
+	for round := range suite.Size[uint64](50, 400) {
+		random := rand.New(rand.NewPCG(seed, round))
+		j := newJournal(t)
+		templates := templates
+		// Use few multi-key commands in every other round, so that more expiry times are final.
+		if round%2 == 1 {
+			templates = []string{
+				"SET A N", "APPEND A N", "HSET A N N", "PEXPIRE A 9", "PEXPIRE A 40", "PEXPIRE A 60 NX", "PERSIST A",
+				templates[random.IntN(len(templates))],
+			}
+		}
+		// In half of the rounds, records commit 30 ms after their ops ran, so that keys can expire
+		// in between.
+		j.lag = random.Int64N(2) * 30
+		// The keys are in the first two of these databases.
+		numbers := [][]int{{0, 1, 2}, {0, 257, 1}, {0, 1, 4095}}[round%3]
+		randomKey := func(partition int) string {
+			for {
+				key := string(Key{numbers[random.IntN(2)], names[random.IntN(len(names))]}.Stored())
+				if j.partitionOf(key) == partition {
+					return key
+				}
+			}
+		}
+		// Choose the steps at which the snapshot and the split happen. If splitAt is 100 or more,
+		// the round has no split.
+		snapshotAt := random.IntN(60)
+		splitAt := snapshotAt + 1 + random.IntN(100)
+		for i := range 100 {
+			j.Now += random.Int64N(5)
+			switch n := random.IntN(100); {
+			case i == snapshotAt:
+				j.takeSnapshot()
+			case i == splitAt:
+				j.split()
+			case n < 2:
+				j.applyToAll(command.AppendFlush(nil, []int{database.All, numbers[0], numbers[1]}[random.IntN(3)]))
+			case n < 6:
+				j.applyToAll(command.AppendSwap(nil, numbers[random.IntN(2)], numbers[random.IntN(3)]))
+			default:
+				partition := random.IntN(int(ring.Slots / j.splitAt))
+				j.commit(func() {
+					for range 1 + random.IntN(3) {
+						words := strings.Fields(templates[random.IntN(len(templates))])
+						values := map[string]string{
+							"A": randomKey(partition), "B": randomKey(partition), "C": randomKey(partition),
+							"N": fmt.Sprint(random.IntN(4)),
+						}
+						for i, word := range words {
+							if value, ok := values[word]; ok {
+								words[i] = value
+							}
+						}
+						j.Run(resp.Args(words...))
+					}
+				}, partition)
+			}
+		}
+		// Select everything, the keys that live for another 35 ms, one database, one prefix, and
+		// three single keys, given as {database, name}.
+		for _, only := range []Selection{
+			{}, {ExpiredBy: j.Now + 35}, {Databases: numbers[1:2]}, {Prefixes: []string{"a"}},
+			{Key: &Key{0, "a"}}, {Key: &Key{numbers[1], "b"}}, {Key: &Key{0, "c"}},
+		} {
+			if err := j.replay(only, nil); err != nil {
+				t.Fatalf("round %d, selection %+v: %v", round, only, err)
+			}
 		}
 	}
 }

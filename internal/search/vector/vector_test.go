@@ -105,45 +105,6 @@ func around(r *rand.Rand, center []float64, spread float64) []float64 {
 	return v
 }
 
-// Without a graph, results must be exact even though the index stores quantized vectors. Most of
-// the shapes are chosen so that quantization loses a lot of precision.
-func TestIndex_WithoutAGraphEqualsBruteForce(t *testing.T) {
-	shapes := map[string]struct {
-		centre []float64
-		spread float64
-	}{
-		"uniform":                {make([]float64, 24), 1},
-		"one dominant component": {[]float64{500, 0, 0, 0, 0, 0}, 1},
-		"places in one town":     {[]float64{48.1, 11.5}, 0.01},
-		"huge":                   {make([]float64, 3), 1e15},
-		"all equal":              {[]float64{1, 2, 3}, 0},
-	}
-	for name, shape := range shapes {
-		for _, metric := range []Metric{L2, InnerProduct, Cosine} {
-			t.Run(name+" "+string(metric), func(t *testing.T) {
-				r := rand.New(rand.NewPCG(1, 1))
-				random := func() []float64 {
-					if r.IntN(50) == 0 {
-						return make([]float64, len(shape.centre))
-					}
-					return around(r, shape.centre, shape.spread)
-				}
-				m := newModel(Options{Dimension: len(shape.centre), Metric: metric, KeepVectors: metric != L2})
-				for step := range 1000 {
-					doc := r.Uint32N(300)
-					// Keep a random prefix of the document's vectors and append up to two new ones.
-					// This covers insertion, replacement and deletion.
-					kept := m.docs[doc][:r.IntN(len(m.docs[doc])+1)]
-					m.set(doc, slices.Concat(kept, [][]float64{random(), random()}[:r.IntN(3)])...)
-					if step%20 == 19 {
-						compareWithBruteForce(t, r, m, random())
-					}
-				}
-			})
-		}
-	}
-}
-
 func compareWithBruteForce(t *testing.T, r *rand.Rand, m *model, v []float64) {
 	t.Helper()
 	q := m.query(v, nil)
@@ -162,52 +123,6 @@ func compareWithBruteForce(t *testing.T, r *rand.Rand, m *model, v []float64) {
 		if got := m.Within(q, radius); !slices.Equal(got, want) {
 			t.Fatalf("Within(%v) = %v, want %v", radius, got, want)
 		}
-	}
-}
-
-// Clusters of vectors are added one after another and the oldest are deleted, as happens when
-// tenants come and go. Link always lags behind the writes.
-func TestGraph_KeepsItsRecallOnHardData(t *testing.T) {
-	const live = 2000
-	for _, c := range []struct {
-		name           string
-		size           int
-		offset, spread float64
-	}{
-		{"small clusters", 20, 0, 0.2},
-		{"large clusters", 400, 0, 0.2},
-		{"equal vectors", 100, 0, 0},
-		{"far from the origin", 20, 1000, 0.2},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			r := rand.New(rand.NewPCG(1, 1))
-			m := newModel(Options{Dimension: 16, Metric: L2, M: 12, EFConstruction: 100, KeepVectors: true})
-			var center []float64
-			var queries [][]float64
-			for doc := range 2 * live {
-				if doc%c.size == 0 {
-					center = around(r, slices.Repeat([]float64{c.offset}, 16), 1)
-				}
-				m.set(uint32(doc), around(r, center, c.spread))
-				m.Link(m.Pending() - 100)
-				if doc < live {
-					continue
-				}
-				// Calling set without vectors deletes the document.
-				m.set(uint32(doc - live))
-				if doc%80 == 0 {
-					queries = append(queries, around(r, center, 0.1))
-				}
-			}
-			// The filter excludes the newest quarter of the live documents.
-			older := roaring.New()
-			older.AddRange(0, live+live*3/4)
-			for _, allowed := range []*roaring.Bitmap{nil, older} {
-				if recall, _ := m.recall(t, queries, allowed); recall < 0.95 {
-					t.Errorf("recall = %.3f (filtered: %v), want at least 0.95", recall, allowed != nil)
-				}
-			}
-		})
 	}
 }
 

@@ -73,3 +73,29 @@ func TestApplied_ReplayedMessagesDoNotReachNewSubscribers(t *testing.T) {
 		})
 	}
 }
+
+// The network takes microseconds, and the clock advances only while every goroutine waits. A request
+// that takes a millisecond has therefore waited for a timer, or for a slow node.
+func TestBus_NeverWaitsForATimerOrASlowNode(t *testing.T) {
+	forSeeds(t, 6, func(t *testing.T, seed uint64) {
+		c := newCluster(t, seed, []int{1, 3, 3, 5, 6, 12}[seed%6], 2)
+		c.isFast = true
+		all := c.all()
+		for partition := range partitions {
+			c.leaders[partition] = c.intN(c.nodes)
+		}
+		// Half of the servers subscribe late, when they have missed some records.
+		for _, first := range []int{0, 1} {
+			for i := first; i < len(all); i += 2 {
+				c.within(time.Millisecond, "a subscription", func() { c.subscribe(i) })
+			}
+			c.runClients(all, time.Millisecond, true)
+		}
+		if c.nodes >= 3 {
+			// A burst would evict the slow node's records before the other nodes can pull them.
+			publishes := seed%2 == 1
+			c.runBesideSlowNode(publishes, func(healthy []int) { c.runClients(healthy, 3*pullGrace, !publishes) })
+		}
+		c.checkSubscribers()
+	})
+}

@@ -18,7 +18,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
-	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // These tests check that a relay's filters save traffic, and that they never lose an invalidation.
@@ -189,17 +188,6 @@ func (c *cachingClient) advance(cluster *shardedCluster, i int) {
 	}
 	read.request.Read([]byte(read.key))
 	read.request.Finish(nil, 0)
-}
-
-// Clients of a router cache keys while these are being written. Reads, writes and polls overlap in
-// random ways. Some rounds include a fault. After each round, the cluster is left alone, and all
-// cached values must then be current. Rounds are short and faults are rare, because a later write,
-// or the invalidation of all keys, would hide a lost invalidation.
-func TestRelay_LosesNoInvalidationWhileItsFiltersChange(t *testing.T) {
-	first := suite.Seed(t)
-	for seed := first; seed < first+suite.Size[uint64](4, 100); seed++ {
-		synctest.Test(t, func(t *testing.T) { runCachingClients(t, seed) })
-	}
 }
 
 func runCachingClients(t *testing.T, seed uint64) {

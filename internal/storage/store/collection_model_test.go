@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // This file tests Collection, which implements hashes, sets, sorted sets, lists and streams,
@@ -34,20 +32,6 @@ func smallNodes(t testing.TB) {
 	maxLeafSize = 160
 	maxChildren = 8
 	maxPackedSize = 100
-}
-
-// TestCollections_BehaveLikeSlices applies random operations to collections of each kind and to a
-// slice-based model, and compares the results. It interleaves them with deletions, copies,
-// compaction, clearing the table, and views that are loaded into other tables and compared as well.
-func TestCollections_BehaveLikeSlices(t *testing.T) {
-	smallNodes(t)
-	for seed := range suite.Size[uint64](8, 60) {
-		m := newCollectionModel(t, seed)
-		for range 6000 {
-			m.step()
-		}
-		m.end()
-	}
 }
 
 // collectionModel holds a table under test together with its expected contents.

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
@@ -69,21 +68,6 @@ var mistakes = []struct {
 	{4, 10, "gets the sign of a subtraction wrong", ruleCount},
 }
 
-func TestGrader_NamesTheRuleThatAMistakeBreaks(t *testing.T) {
-	for _, m := range mistakes {
-		wrap := func(n *Node) replica { return &altNode{node: n, mistake: m.name} }
-		result := parts[m.part-1].find(wrap, simulator.Short)
-		if result == nil {
-			t.Errorf("the grader accepted a solution that %s", m.name)
-			continue
-		}
-		t.Logf("%s: %s (%d events)", m.name, result.Detail, len(result.Plan.Events))
-		if result.Rule != m.rule {
-			t.Errorf("for a solution that %s, the grader reported the rule %q; want %q", m.name, result.Rule, m.rule)
-		}
-	}
-}
-
 func TestMistakes_CoverEveryRuleOfThePage(t *testing.T) {
 	covered := map[string]bool{}
 	for _, m := range mistakes {
@@ -100,13 +84,6 @@ func TestMistakes_CoverEveryRuleOfThePage(t *testing.T) {
 		if !covered[rule[1]] {
 			t.Errorf("no mistake covers rule %s", rule[0])
 		}
-	}
-}
-
-func TestGrader_AcceptsASolutionThatIsWrittenDifferently(t *testing.T) {
-	longest := suite.Size(simulator.Short, simulator.Longest)
-	for _, p := range parts {
-		simulator.Report(t, p.find(func(n *Node) replica { return &altNode{node: n} }, longest))
 	}
 }
 

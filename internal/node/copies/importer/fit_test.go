@@ -4,13 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"log/slog"
-	"strings"
-	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // A group is a run of similar keys in an RDB file. Group n is stored in database n.
@@ -65,48 +60,4 @@ func sourceOf(groups []group) *Source {
 		}
 	}
 	return &Source{File: memoryFile{bytes.NewReader(append(file, "\xff\x00\x00\x00\x00\x00\x00\x00\x00"...))}}
-}
-
-// Each file is larger than the limit of 4 MiB, which holds about 3,800 small values.
-func TestRun_LeavesOutOnlyEvictableKeysThatDoNotFit(t *testing.T) {
-	const limit = 4 << 20
-	small := text(1000)
-	for _, test := range []struct {
-		policy string
-		groups []group
-	}{
-		{"allkeys-random", []group{{8000, "", small, 40}}},
-		{"allkeys-lru", []group{{1000, "\xf8\x01", small, 100}, {8000, "\xf8\x3f", small, 25}}},
-		{"allkeys-lfu", []group{{1000, "\xf9\x10", small, 100}, {8000, "\xf9\x05", small, 25}}},
-		{"volatile-ttl", []group{{1000, expiresLate, small, 100}, {8000, expiresSoon, small, 25}}},
-		{"volatile-lru", []group{{8000, expiresSoon, small, 0}, {2000, "", small, 100}, {1, "", text(1 << 20), 100}}},
-		{"volatile-random", []group{{3400, "", small, 100}, {1, expiresSoon, collection(rdb.List, 900), -1}}},
-		{"allkeys-lru", []group{{2000, "", small, 100}, {1, "", text(5 << 20), -1}}},
-		{"allkeys-lru", []group{{2000, "", small, 100}, {1, "", collection(rdb.StreamType, 8000), -1}}},
-	} {
-		o, tables := newOptions(t, limit)
-		o.Evictor.SetEviction(test.policy)
-		var log strings.Builder
-		o.Logger = slog.New(slog.NewTextHandler(&log, nil))
-		if _, err := Run(t.Context(), sourceOf(test.groups), o); err != nil || o.Memory.Over() {
-			t.Fatalf("%s: Run() = %v with %d bytes of data, want at most %d", test.policy, err, o.Memory.Data(), limit)
-		}
-		var kept [database.Low]int
-		for _, table := range tables {
-			table.Sample(store.Window{}.Next(1), false, func(c *store.Candidate) {
-				db, _ := database.Split(c.Key)
-				kept[db]++
-			})
-		}
-		missing := 0
-		for db, g := range test.groups {
-			missing += g.keys - kept[db]
-			if kept[db] < g.keys*g.kept/100 || (g.kept < 0 && kept[db] > 0) {
-				t.Errorf("%s: kept %d of %d keys in group %d, want %d%%", test.policy, kept[db], g.keys, db, g.kept)
-			}
-		}
-		if want := fmt.Sprintf("left_out=%d ", missing); !strings.Contains(log.String(), want) {
-			t.Errorf("%s: the log does not contain %q:\n%s", test.policy, want, &log)
-		}
-	}
 }

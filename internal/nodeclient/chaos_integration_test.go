@@ -1,10 +1,11 @@
+//go:build integration || long
+
 package nodeclient_test
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	. "github.com/prakashpandey/vegadb/client"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -13,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	. "github.com/prakashpandey/vegadb/client"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
