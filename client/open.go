@@ -3,10 +3,10 @@ package client
 import (
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/syncmap"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/nodeclient"
 )
@@ -24,7 +24,7 @@ type Client struct {
 	prefix        string          // key prefix for Options.Database
 	idle          chan *redisConn // idle Redis protocol connections for Do to reuse
 	idleKeys      keySet          // keys whose last blocking call received no element
-	requireChecks sync.Map        // maps each keyVersion to the function that was passed to OnRequire
+	requireChecks syncmap.Map     // maps each keyVersion to the function that was passed to OnRequire
 
 	watchPolls atomic.Int64  // number of goroutines that are polling for a Watcher
 	largePages chan struct{} // semaphore for Watcher.requestLargePage

@@ -2,9 +2,9 @@ package traffic
 
 import (
 	"context"
-	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/syncmap"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
@@ -26,7 +26,7 @@ const (
 // at a time, and the results are cached.
 type slotSizes struct {
 	requests chan *measurement // consumed by run
-	latest   sync.Map          // maps a partition's first slot to its latest *measurement
+	latest   syncmap.Map       // maps a partition's first slot to its latest *measurement
 }
 
 // measurement holds the parameters and results of one scan of a partition's table.
