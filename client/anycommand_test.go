@@ -77,8 +77,8 @@ func TestKnownCommands_MatchTheServer(t *testing.T) {
 		must(t, os.WriteFile("knowncommands.go", want, 0o644))
 	}
 	if got, err := os.ReadFile("knowncommands.go"); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("knowncommands.go is out of date (read error: %v): run go test ./client -run "+
-			"KnownCommands -update", err)
+		t.Errorf("knowncommands.go is out of date (read error: %v): run go test -tags integration "+
+			"./client -run KnownCommands -update", err)
 	}
 }
 
