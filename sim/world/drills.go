@@ -85,15 +85,28 @@ func (d drill) put(value []byte) error {
 	return err
 }
 
-// wrongClock sets the leader's clock hours ahead for a few seconds. After the clock is corrected,
-// keys must expire according to the true time.
+// wrongClock sets the leader's clock hours ahead for a few seconds. In half of the runs it sets all
+// clocks, because a single node follows the majority and never uses the wrong time. After the clocks
+// are corrected, keys must expire according to the true time.
 func (d drill) wrongClock() error {
-	d.leader.clock.jumped = time.Duration(2+d.faultRand.IntN(100)) * time.Hour
+	hours := 2 + d.faultRand.IntN(100)
+	wrong := []*machine{d.leader}
+	if hours%2 == 0 {
+		wrong = d.machines
+	}
+	for _, m := range wrong {
+		m.clock.jumped = time.Duration(hours) * time.Hour
+	}
 	if err := d.put(nil); err != nil {
 		return err
 	}
 	time.Sleep(d.long())
-	d.leader.clock.jumped = 0
+	for _, m := range wrong {
+		m.clock.jumped = 0
+	}
+	if len(wrong) > 1 { // each node continues its previous time for up to three seconds after a jump
+		time.Sleep(3500 * time.Millisecond)
+	}
 	if _, err := d.db.Put(d.ctx, d.key, nil, client.WithExpireAt(time.Now().Add(time.Hour))); err != nil {
 		return err
 	}
