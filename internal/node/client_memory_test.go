@@ -128,6 +128,9 @@ func TestFreeReplies_LowersTheLimitForLargeReplies(t *testing.T) {
 	if _, err := n.set.Writer.Submit(p, n.Now(), entry, nil); err != nil || p.Clients.MustReclaim() {
 		t.Fatalf("Submit() = %v, want nil and enough space for the reply", err)
 	}
+	if got := n.set.Limiter.Clients.StoredReplyBytes(); got < 100<<10 || got > 101<<10 {
+		t.Errorf("StoredReplyBytes() = %d, want about 100 KiB", got)
+	}
 	if !n.set.Limiter.Clients.FreeReplies() || !p.Clients.MustReclaim() {
 		t.Error("with a large stored reply, want both FreeReplies() and MustReclaim() to be true")
 	}

@@ -360,10 +360,22 @@ func (c *crowd) checkLimit(after call) {
 		if c.scene.diagnostic {
 			limit += limit / 4
 		}
-		if used := info["buffers_used"]; used > limit || limit == 0 {
+		// A replica must store a reply even if leases have taken the free memory since the write was
+		// admitted, so stored replies have a bound of their own.
+		stored := info["buffers_stored_replies"]
+		if used := info["buffers_used"] - stored; used > limit || limit == 0 {
 			c.t.Errorf("%v: clients use %d bytes at %v, want at most %d", after, used, operator.RemoteAddr(), limit)
 		}
+		if most := c.maxStoredReplies(info["buffer_limit"]); stored > most {
+			c.t.Errorf("%v: stored replies use %d bytes at %v, want at most %d", after, stored, operator.RemoteAddr(), most)
+		}
 	}
+}
+
+// maxStoredReplies returns the shares of large and small stored replies, plus the last reply that each
+// of two partitions has admitted. No crowd writes to more partitions.
+func (c *crowd) maxStoredReplies(bufferLimit int) int {
+	return bufferLimit/4 + bufferLimit/32 + 2*len(c.big)
 }
 
 func (c *crowd) checkBalance(after call) {

@@ -175,6 +175,8 @@ type Memory interface {
 	// ChargeTo makes the node charge the budget b for the replies that it retains in case a client
 	// retries a request.
 	ChargeTo(b *budget.Budget)
+	// StoredReplyBytes returns the memory that the retained replies use.
+	StoredReplyBytes() int64
 	// FreeReplies allows the node to discard old retained replies. It reports whether this will
 	// free memory within a few seconds.
 	FreeReplies() bool

@@ -49,6 +49,11 @@ type ClientBudget struct {
 // call has an effect.
 func (c *ClientBudget) ChargeTo(b *budget.Budget) { c.buffers.CompareAndSwap(nil, b) }
 
+// StoredReplyBytes returns the memory that large and small stored replies use.
+func (c *ClientBudget) StoredReplyBytes() int64 {
+	return c.bytes[statemachine.KeptLarge].Load() + c.bytes[statemachine.KeptSmall].Load()
+}
+
 // FreeReplies temporarily lowers the limit for large replies, so that the partitions discard old
 // ones. The server calls it when a request does not fit in the budget that was passed to ChargeTo.
 // It reports whether this will free any memory within the next few seconds.
