@@ -202,9 +202,11 @@ func seededIdle() bool {
 
 // seededClock is called whenever the program reads the clock. Time normally advances only on
 // goroutine switches, so a loop that polls the clock without yielding would never finish. To
-// prevent that, each read after the first 1,000 advances the clock by a microsecond.
+// prevent that, each read after the first 1,000 advances the clock by a microsecond. Reads
+// during a garbage collection do not count, because collections happen at other points in other
+// builds, and the collector itself reads the clock.
 func seededClock() {
-	if seeded.ignoresReads {
+	if seeded.ignoresReads || seeded.interrupted != 0 {
 		return
 	}
 	seeded.reads++

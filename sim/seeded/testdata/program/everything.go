@@ -98,5 +98,11 @@ func run(step func()) {
 		})
 	}
 	all.Wait()
+	// In a goroutine that does not yield, every further read advances the clock. The reads of the
+	// garbage collector must not count.
+	for range 5000 {
+		step()
+		r.add(time.Since(start))
+	}
 	fmt.Printf("%x after %v\n", r.sum.Sum64(), time.Since(start))
 }
