@@ -270,3 +270,18 @@ func TestMonitoredCommand_RestoresBinaryArguments(t *testing.T) {
 		t.Errorf("monitoredCommand(%s) = %q, %v, want %q", line, got, err, want)
 	}
 }
+
+func TestOnly_SelectsByDescriptionOrRowAndMustMatch(t *testing.T) {
+	rows := regressionRows()
+	for pattern, want := range map[string]int{"": 15, "lease": 3, "follower": 2, "no such test": 0} {
+		b := &bench{only: *regexp.MustCompile(pattern)}
+		got := 0
+		for _, r := range rows {
+			got += len(b.selectedTests(r))
+		}
+		if err := b.checkSelection(rows); got != want || (err != nil) != (want == 0) {
+			t.Errorf("--only %q selects %d tests with error %v, want %d, and an error only for none",
+				pattern, got, err, want)
+		}
+	}
+}

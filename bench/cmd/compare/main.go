@@ -101,7 +101,7 @@ func main() {
 	flag.StringVar(&b.profiles, "server-profiles", "", "write CPU profiles to this directory and skip the peers")
 	flag.BoolVar(&b.updateDocs, "update-docs", false, "save the results and regenerate the pages")
 	flag.TextVar(&b.only, "only", regexp.MustCompile(""),
-		"run only the tests whose description matches this regular expression")
+		"run only the tests whose description or row matches this regular expression")
 	flag.Parse()
 	if *list && !*promise {
 		for _, r := range allRows() {
@@ -146,6 +146,9 @@ func (b *bench) run(ctx context.Context, names string) (failures error) {
 	if err != nil {
 		return err
 	}
+	if err := b.checkSelection(rows); err != nil {
+		return err
+	}
 	if err := b.prepare(ctx); err != nil {
 		return err
 	}
@@ -186,6 +189,22 @@ func (b *bench) run(ctx context.Context, names string) (failures error) {
 		log.Print("to measure the rest of the guide with this build, use the same --server and --rows ", missing)
 	}
 	return errors.Join(failures, ctx.Err())
+}
+
+// selectedTests returns the tests of a row that --only selects.
+func (b *bench) selectedTests(r row) []test {
+	if b.only.MatchString(r.name) {
+		return r.tests
+	}
+	return slices.DeleteFunc(slices.Clone(r.tests), func(t test) bool { return !b.only.MatchString(t.desc) })
+}
+
+// checkSelection returns an error if --only selects nothing, because such a run would seem to pass.
+func (b *bench) checkSelection(rows []row) error {
+	if !slices.ContainsFunc(rows, func(r row) bool { return len(b.selectedTests(r)) > 0 }) {
+		return fmt.Errorf("no test matches --only %q", &b.only)
+	}
+	return nil
 }
 
 // estimate returns roughly how long it takes to measure the rows.
@@ -325,7 +344,7 @@ func (b *bench) products(r row) []product {
 func (b *bench) runRow(ctx context.Context, r row) (results []result, err error) {
 	ctx, cancel := context.WithCancel(ctx) // stops the proxies
 	defer cancel()
-	tests := slices.DeleteFunc(slices.Clone(r.tests), func(t test) bool { return !b.only.MatchString(t.desc) })
+	tests := b.selectedTests(r)
 	if len(tests) == 0 {
 		return nil, nil
 	}

@@ -85,12 +85,16 @@ func (b *bench) runRegression(ctx context.Context) error {
 	if b.against == "" {
 		return errors.New("--regression requires --against")
 	}
+	rows := regressionRows()
+	if err := b.checkSelection(rows); err != nil {
+		return err
+	}
 	if err := b.prepare(ctx); err != nil {
 		return err
 	}
 	var lines strings.Builder
 	var regressed []string
-	for _, r := range regressionRows() {
+	for _, r := range rows {
 		results, err := b.measureFreshly(ctx, r)
 		if err != nil {
 			return fmt.Errorf("%s: %w", r.name, err)
