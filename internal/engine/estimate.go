@@ -79,12 +79,16 @@ func (e *Engine) EstimateReply(r *request.Request) (bytes int) {
 			continue
 		}
 		keys := c.KeyList()
+		if keys.Len() == 0 {
+			continue
+		}
 		if spec.Wait != nil && spec.Wait.ReplyBytes != nil && keys.Len() <= command.KeysPerLock {
 			bytes += e.EstimateDelivery(c, r.Now)
 			continue
 		}
+		wanted := selectionOf(c)
 		for key := range keys.All {
-			n := e.bytesReturned(key, c)
+			n := e.bytesReturned(key, &wanted)
 			bytes += n
 			if n > 0 && !isLookup { // a pop uses only the first key that has elements
 				break
@@ -96,7 +100,7 @@ func (e *Engine) EstimateReply(r *request.Request) (bytes int) {
 
 // bytesReturned estimates how much of the value at key the command c returns. c is nil for a native
 // op, which returns a whole string.
-func (e *Engine) bytesReturned(key []byte, c *request.Command) int {
+func (e *Engine) bytesReturned(key []byte, c *selection) int {
 	p := e.Partition(key)
 	if !p.IsOpen() {
 		return 0
@@ -119,7 +123,7 @@ func (e *Engine) bytesReturned(key []byte, c *request.Command) int {
 	}
 	var elements store.Collection
 	elements.View(&entry)
-	count := min(requestedCount(c, entry.Kind), elements.Len())
+	count := min(c.countFor(entry.Kind), elements.Len())
 	average := int(entry.Bytes()) / max(elements.Len(), 1)
 	if entry.Bytes() <= budget.Prompt {
 		return count * average
@@ -127,6 +131,9 @@ func (e *Engine) bytesReturned(key []byte, c *request.Command) int {
 	bytes := 0
 	switch entry.Kind {
 	case store.KindHash:
+		if !c.Spec.OneKey() { // the arguments are keys rather than fields
+			break
+		}
 		for _, field := range c.Args[2:] {
 			element, _ := elements.Get(field)
 			bytes += len(element.Value)
@@ -135,7 +142,7 @@ func (e *Engine) bytesReturned(key []byte, c *request.Command) int {
 	case store.KindList, store.KindSorted:
 		measured := min(count, measuredElements)
 		first := 0
-		if popsLast(c) {
+		if c.fromEnd {
 			first = elements.Len() - measured
 		}
 		for i := range measured {
@@ -162,24 +169,41 @@ func popsLast(c *request.Command) bool {
 	return false
 }
 
-// requestedCount returns the number of elements that c requests from a collection of the given kind.
-// This is the argument after COUNT if there is one, and otherwise the last argument, as in
-// "LPOP key 10".
-func requestedCount(c *request.Command, kind uint8) int {
-	for i, arg := range c.Args[:len(c.Args)-1] {
-		if i > 1 && resp.EqualFold(arg, "count") {
-			n, _ := resp.ParseInt(c.Args[i+1])
-			return int(min(max(n, 1), math.MaxInt32))
-		}
-	}
-	switch {
-	case c.Spec.DefaultCount > 0:
-		return c.Spec.DefaultCount
-	case kind == store.KindHash, kind == store.KindStream: // the arguments name the elements
-		return max(len(c.Args)-2, 1)
-	case c.Spec.NeedsLimits(c.Args): // false for LPOP without a count, for example
-		n, _ := resp.ParseInt(c.Args[len(c.Args)-1])
+// A selection is a command together with the elements that it requests from each of its keys. Finding
+// those takes a pass over the arguments, which must not be repeated for every key.
+type selection struct {
+	*request.Command
+	count    int  // the argument after COUNT, or the command's default; 0 if there is neither
+	trailing int  // the last argument if it is a count, as in "LPOP key 10", and otherwise 1
+	fromEnd  bool // see popsLast
+}
+
+func selectionOf(c *request.Command) selection {
+	s := selection{Command: c, count: c.Spec.DefaultCount, trailing: 1, fromEnd: popsLast(c)}
+	parseCount := func(arg []byte) int {
+		n, _ := resp.ParseInt(arg)
 		return int(min(max(n, 1), math.MaxInt32))
 	}
-	return 1
+	last := len(c.Args) - 1
+	for i, arg := range c.Args[:last] {
+		if i > 1 && resp.EqualFold(arg, "count") {
+			s.count = parseCount(c.Args[i+1])
+			break
+		}
+	}
+	if c.Spec.NeedsLimits(c.Args) { // false for LPOP without a count, for example
+		s.trailing = parseCount(c.Args[last])
+	}
+	return s
+}
+
+// countFor returns the number of elements that are requested from a collection of the given kind.
+func (s *selection) countFor(kind uint8) int {
+	switch {
+	case s.count > 0:
+		return s.count
+	case kind == store.KindHash, kind == store.KindStream: // the arguments name the elements
+		return max(len(s.Args)-2, 1)
+	}
+	return s.trailing
 }
