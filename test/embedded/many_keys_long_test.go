@@ -122,12 +122,14 @@ func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 	for _, setup := range []struct {
 		name, kind string
 		tags       []string
+		maxWait    time.Duration
 	}{
-		// Each row gives a name, the kind of port (see startPort), and the hash tags over which the
-		// keys are spread.
-		{"standalone", "many partitions", []string{a, b}},
-		{"leader", "own client port", []string{a}},
-		{"across partitions", "own client port", []string{a, b}},
+		// Each row gives a name, the kind of port (see startPort), the hash tags over which the keys
+		// are spread, and the longest wait. In the last row, two CPUs are busy while a write waits, so
+		// the same delay counts twice.
+		{"standalone", "many partitions", []string{a, b}, 80 * time.Millisecond},
+		{"leader", "own client port", []string{a}, 80 * time.Millisecond},
+		{"across partitions", "own client port", []string{a, b}, 160 * time.Millisecond},
 	} {
 		t.Run(setup.name, func(t *testing.T) {
 			addr := startPort(t, setup.kind, a)
@@ -145,7 +147,7 @@ func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 				isWrite := spec.Kind == command.KindWrite && !onlyWaits
 				for i, form := range manyKeyForms(spec, keys) {
 					t.Run(fmt.Sprint(spec.Name, i),
-						func(t *testing.T) { checkDelay(t, slow, other, form, writes, isWrite) })
+						func(t *testing.T) { checkDelay(t, slow, other, form, writes, isWrite, setup.maxWait) })
 				}
 			}
 		})
@@ -155,9 +157,8 @@ func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 // checkDelay measures one form of a request. A read must not delay another client's writes. A write
 // inevitably delays its partition, so its running time only has to be proportional to its number of
 // keys.
-func checkDelay(t *testing.T, slow, other *resptest.Client, form, writes []string, isWrite bool) {
+func checkDelay(t *testing.T, slow, other *resptest.Client, form, writes []string, isWrite bool, maxWait time.Duration) {
 	const (
-		maxWait      = 80 * time.Millisecond
 		maxWriteTime = keysPerRequest * 100 * time.Microsecond
 		samples      = 3 // noise only adds time, so use the best sample
 	)
