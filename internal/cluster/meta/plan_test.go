@@ -145,6 +145,23 @@ func TestPlan_ClockJumpDoesNotShortenTheGracePeriod(t *testing.T) {
 	}
 }
 
+// The clocks were ahead and have been corrected, so the log's time is in the future.
+func TestPlan_CorrectedClockNeitherExtendsNorShortensTheGracePeriod(t *testing.T) {
+	s := grow(t, seeded(1), 5, 10, 3)
+	s.graceMs = 600_000
+	s.nowMs += 3_600_000
+	s.up[nodeID(3)] = false
+	s.run(5)
+	s.nowMs -= 3_600_000
+	view := s.view()
+	for silentMs, want := range map[int64]bool{5_000: false, 600_000: true} {
+		view.SilentMs[nodeID(3)] = silentMs
+		if got := Forecast(s.State, view).Waiting > 0; got != want {
+			t.Errorf("after %d ms of silence, the node is being replaced: %v, want %v", silentMs, got, want)
+		}
+	}
+}
+
 func TestPlan_ForcedRemovalReplacesImmediatelyEvenWhenPaused(t *testing.T) {
 	s := grow(t, seeded(1), 5, 10, 3)
 	s.graceMs = 1 << 40

@@ -260,6 +260,12 @@ func changeRandomly(t *testing.T, random func(n int) int) {
 	other := c.Members[random(len(c.Members))].ID
 	changes := []func(){
 		func() { c.kill(victim) },
+		func() { // as if the clocks had been a day ahead, which the log's time never forgets
+			const dayMs = 24 * 3_600_000
+			c.nowMs += dayMs
+			c.kill(victim)
+			c.nowMs -= dayMs
+		},
 		func() { c.do(t, &Drain{other}) },
 		func() { c.do(t, &Remove{Node: other}) },
 		func() { c.limits[c.joinNext()] = int64(100 + random(600)) },

@@ -77,6 +77,7 @@ func (s *sim) liveMajority(list []Replica) bool {
 func (s *sim) view() *View {
 	v := &View{NowMs: s.nowMs, Alive: map[ring.NodeID]bool{}, MetaCaughtUp: map[uint64]bool{},
 		MetaApplied: map[uint64]uint64{}, GraceMs: s.graceMs, MaxMoves: s.maxMoves}
+	v.SilentMs = map[ring.NodeID]int64{}
 	v.LeadersTogether = s.together
 	v.SplitRules = s.rules
 	if s.rooms != nil {
@@ -99,6 +100,9 @@ func (s *sim) view() *View {
 	}
 	for id, up := range s.up {
 		v.Alive[id] = up
+		if !up {
+			v.SilentMs[id] = math.MaxInt64 // leaves the decision to nowMs
+		}
 	}
 	for _, r := range s.groups[0].config {
 		v.MetaCaughtUp[r.ID] = s.up[r.Node]

@@ -32,6 +32,7 @@ func TestMemberState_IsReportedWithItsStartTime(t *testing.T) {
 			wire.NodeStatus{State: wire.NodeDown, Since: down - peers.SilentMs, Draining: true}},
 		// Since is the time of the last contact, which is 0 because there has been none.
 		{"not yet marked as down", meta.Member{}, false, wire.NodeStatus{State: wire.NodeDown}},
+		{"marked as down in the future", meta.Member{DownSinceMs: 1 << 60}, false, wire.NodeStatus{State: wire.NodeDown}},
 	} {
 		c.member.ID = ring.NodeID{1}
 		c.member.JoinedMs = joined

@@ -66,7 +66,7 @@ func (o observer) merge(all reports, others running) *wire.ClusterStatus {
 		transactions = append(transactions, r.Transactions)
 		usage[id] = r.Usage
 	}
-	room.Forecast(s, view, rooms)
+	room.Forecast(s, view, rooms, o.peers)
 	s.Transactions = traffic.MergeTransactions(view, transactions)
 	s.Splits = traffic.SplitStatus(view, usage)
 	for _, r := range all {
@@ -273,7 +273,8 @@ func (o observer) describeMember(s *wire.NodeStatus, m *meta.Member, responded b
 	if s.State == wire.NodeDown {
 		// The node had already been silent for some time when it was marked as down.
 		s.Since = max(m.DownSinceMs-peers.SilentMs, 1)
-		if m.Up() {
+		// The log's time is in the future if a clock that was ahead has been corrected.
+		if m.Up() || s.Since > time.Now().UnixMilli() {
 			s.Since = o.peers.LastHeardUnix(m.ID)
 		}
 	}

@@ -7,13 +7,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // viewOf returns this node's best guess at the view of the controller.
-func viewOf(state *meta.State, rooms meta.Rooms, nowMs int64) *meta.View {
+func viewOf(state *meta.State, rooms meta.Rooms, contacts *peers.States, nowMs int64) *meta.View {
 	v := meta.ViewOf(state)
 	v.NowMs = nowMs
+	// The state normally says better than this node how long a member has been down, but not if its
+	// time is in the future.
+	v.SilentMs = map[ring.NodeID]int64{}
+	for _, m := range state.Members {
+		if m.DownSinceMs > nowMs {
+			v.SilentMs[m.ID] = contacts.NowMs() - contacts.LastHeard(m.ID)
+		}
+	}
 	v.LeadersTogether = metagroup.LeadersTogether(state)
 	if grace, err := time.ParseDuration(metagroup.Setting(state, metagroup.SettingReplaceAfter)); err == nil {
 		v.GraceMs = grace.Milliseconds()
@@ -25,8 +34,8 @@ func viewOf(state *meta.State, rooms meta.Rooms, nowMs int64) *meta.View {
 }
 
 // Forecast fills in the fields of s that describe future moves. s.TimeMs must be set.
-func Forecast(s *wire.ClusterStatus, state *meta.State, rooms meta.Rooms) {
-	v := viewOf(state, rooms, s.TimeMs)
+func Forecast(s *wire.ClusterStatus, state *meta.State, rooms meta.Rooms, contacts *peers.States) {
+	v := viewOf(state, rooms, contacts, s.TimeMs)
 	outlook := meta.Forecast(state, v)
 	s.MovesWaiting = outlook.Waiting
 	s.TargetsChange = !outlook.KeepsTargets
@@ -53,7 +62,7 @@ func (m *Meter) DrainShortage(ctx context.Context, node ring.NodeID) *wire.Short
 	if !Applies(state) {
 		return nil
 	}
-	return convert(meta.DrainShortage(state, viewOf(state, m.collect(ctx), m.Partitions.Now()), node))
+	return convert(meta.DrainShortage(state, viewOf(state, m.collect(ctx), m.Peers, m.Partitions.Now()), node))
 }
 
 // convert returns s in the form of the status, which is nil if s is empty.

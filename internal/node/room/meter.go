@@ -27,6 +27,7 @@ type Config struct {
 	Partitions *partition.Set
 	Meta       *metagroup.Replica
 	Network    *peers.Network
+	Peers      *peers.States
 	// DiskBytes returns the value for meta.NodeRoom.DiskBytes. It must not block.
 	DiskBytes func() int64
 	// SnapshotKeep is the number of snapshots that the node keeps of each partition.
