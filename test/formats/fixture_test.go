@@ -33,6 +33,7 @@ var releases = []release{
 	{"0.3.0", clusterversion.V3},
 	{"0.4.0", clusterversion.V4},
 	{"0.5.0", clusterversion.V5},
+	{"0.6.0", clusterversion.V6},
 }
 
 type release struct {

@@ -26,6 +26,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
+// tailValue identifies the tail in a log. Its key would not, because the meta group's entries contain that word too.
+const tailValue = "only-on-the-leader"
+
 // If one of the checks fails, record again. The last steps race against the coordinator, which aborts
 // the transaction after 200 ms, and the partitions' leader may not lead the meta group.
 func TestRecord_Cluster(t *testing.T) {
@@ -67,7 +70,7 @@ func TestRecord_Cluster(t *testing.T) {
 	}
 	send(dial(t, leader.Addr), "MSET {a}prepared 1 {b}prepared 1", follower, "{a}prepared", "{b}prepared")
 	follower.Kill()
-	send(dial(t, leader.Addr), "SET "+tailKey+" 1", leader, tailKey)
+	send(dial(t, leader.Addr), "SET "+tailKey+" "+tailValue, leader, tailValue)
 	leader.Kill()
 	c.EndMs = time.Now().UnixMilli()
 	for name, n := range nodes {
@@ -163,7 +166,7 @@ func (r recording) snapshotDuringTransaction(leader, follower *clustertest.Node)
 // checkClusterLogs checks that the logs end as cluster_test.go shows.
 func (r recording) checkClusterLogs(leader, follower, lagging *clustertest.Node) {
 	r.require(logContains(follower, "{a}overflow") && !logContains(lagging, "{a}overflow"), "a lagging follower")
-	r.require(!logContains(follower, tailKey), "an uncommitted tail")
+	r.require(!logContains(follower, tailValue), "an uncommitted tail")
 	for _, n := range []*clustertest.Node{leader, follower} {
 		log := r.readLog(n.DataDir)
 		r.require(endsPrepared(log, 1, math.MaxUint64) && endsPrepared(log, 2, math.MaxUint64), "a prepared transaction")
