@@ -16,7 +16,7 @@ import (
 
 // Release is the version of the release that this source tree is or will become. This is the only
 // place where it is defined.
-const Release = "0.6.0"
+const Release = "0.7.0-dev"
 
 // ErrDevelopmentFormat is returned for a data directory, backup or archive whose format name
 // predates the first release. The version numbers of those formats are not comparable with current
