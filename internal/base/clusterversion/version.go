@@ -5,7 +5,7 @@ package clusterversion
 //
 // Each build supports the versions from Oldest to Newest, and a cluster runs at the highest version
 // that all of its members support. This makes rolling upgrades possible: while nodes are upgraded
-// from release 0.5.0 to 0.6.0, all of them keep using V5, and they switch to V6 only after the last
+// from release 0.6.0 to 0.7.0, all of them keep using V6, and they switch to V7 only after the last
 // node has been upgraded.
 type Version = uint8
 
@@ -17,6 +17,7 @@ const (
 	V4 Version = 4 // release 0.4.0
 	V5 Version = 5 // release 0.5.0
 	V6 Version = 6 // release 0.6.0
+	V7 Version = 7 // release 0.7.0
 )
 
 const (
@@ -28,7 +29,7 @@ const (
 	// SkipAdvice tells the operator of a node or router that is older than OldestRelease how to upgrade.
 	SkipAdvice = "stop all nodes and routers, and then start the newer release on all of them"
 	// Newest is the highest version that this build supports.
-	Newest = V6
+	Newest = V7
 	// Released is the version of the latest published release. Its meaning must never change,
 	// because deployed nodes and their logs depend on it. It is lower than Newest while the next
 	// release is in development.
