@@ -12,7 +12,7 @@ COMMIT      := $(shell test -z "$$(git status --porcelain 2>/dev/null)" && git r
 STAMP       ?= -X github.com/prakashpandey/vegadb/internal/base/version.commit=$(COMMIT)
 PGO         ?= packaging/vega-server.pgo
 TIME        ?= 30s
-FROM        ?= c19f1b398
+FROM        ?= b9542ca9f
 PREFIX      ?= /usr/local
 ARGS        ?=
 RUN         ?= .
@@ -282,7 +282,7 @@ test-large: ## Restart, pause, replace, grow and back up three 3 GiB nodes under
 test-upgrade: ## Test a rolling upgrade from commit FROM, first with crashes, new commands
 ## and a rollback, and then by following docs/upgrade.md.
 ## With BEGIN, the second cluster begins at that earlier commit and is upgraded twice.
-## Example: FROM=c19f1b398 BEGIN=1f031e249. Requires Linux, root and iproute2.
+## Example: FROM=b9542ca9f BEGIN=c19f1b398. Requires Linux, root and iproute2.
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
 	build() { mkdir "$$dir/$$1" && git archive --output "$$dir/source.tar" "$$2" && tar -xf "$$dir/source.tar" -C "$$dir/$$1" && \
 		CGO_ENABLED=0 $(GO) -C "$$dir/$$1" build -pgo=off -o . ./cmd/vega-server ./cmd/vega-client ./cmd/vega-router; }; \
@@ -293,7 +293,7 @@ test-upgrade: ## Test a rolling upgrade from commit FROM, first with crashes, ne
 
 .PHONY: record-formats
 record-formats: ## Record the files in test/formats with the binaries of commit RELEASE.
-## FROM is the release before it. Example: RELEASE=c19f1b398 FROM=1f031e249 RUN=Node
+## FROM is the release before it. Example: RELEASE=b9542ca9f FROM=c19f1b398 RUN=Node
 	@test -n "$(RELEASE)" || { echo "set RELEASE to the tag or commit of a release"; exit 1; }
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
 	build() { mkdir "$$dir/$$1" && git archive --output "$$dir/source.tar" $$2 && tar -xf "$$dir/source.tar" -C "$$dir/$$1" && \

@@ -155,8 +155,7 @@ func (e Effect) String() string {
 // [ErrUnknownOutcome] and [ErrInternal], and [NotExecuted] for nearly all other errors.
 //
 // The main exception is [ErrScript], because a script keeps the writes that it made before it failed, as
-// in Redis. Until all nodes run release 0.5.0 or later, the server does not always report whether a
-// script ran, and Effect then returns MaybeExecuted.
+// in Redis.
 func (e *Error) Effect() Effect {
 	isFromServer := e.Status < statusFirstOfClient
 	if isFromServer && wire.EffectOf(wire.Status(e.Status)) == wire.MaybeExecuted {

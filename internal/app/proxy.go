@@ -28,7 +28,7 @@ func (n *Node) newProxy(version *clusterversion.Gate) *proxy.Cluster {
 	return proxy.New(proxy.Options{
 		CurrentTimeout: func() time.Duration { return n.Settings().ProxyTimeout },
 		MaxRequests:    maxProxyRequests, Logger: n.logger, Removal: n.removal,
-		Version: version, NodesVersion: version,
+		Version: version,
 		Open: func(ctx context.Context) (proxy.Client, error) {
 			// The proxy connects like any client. It starts from this node's own address and
 			// discovers the other nodes from there.

@@ -31,10 +31,10 @@ var errOldCluster = errors.New("this router requires that all VegaDB nodes run r
 
 // introduce runs on every new connection to a node, before any client request is sent on it. It
 // sends the router's ID and its current revision of the users, and records the node's latest users
-// and cluster version from the reply. It is the Handshake of nodeclient.Options; see
-// session.Access.IntroduceRouter for the node's side.
+// from the reply. It is the Handshake of nodeclient.Options; see session.Access.IntroduceRouter for
+// the node's side.
 func (r *Router) introduce(send func(*wire.Request) ([]byte, error)) error {
-	poll := wire.RouterPoll{RouterID: r.id, UsersRevision: r.users.Newest().Revision}
+	poll := wire.RouterPoll{RouterID: r.id, UsersRevision: r.users.Newest().Revision, Version: clusterversion.Newest}
 	body, _ := json.Marshal(poll) // cannot fail for this type
 	reply, err := send(&wire.Request{Op: wire.OpRouter, ID: 1, Body: body})
 	switch status := wire.StatusOf(err); {
@@ -54,7 +54,6 @@ func (r *Router) introduce(send func(*wire.Request) ([]byte, error)) error {
 	if call.Version < clusterversion.Oldest {
 		return errOldCluster
 	}
-	r.nodesVersion.Raise(call.Version)
 	return r.users.Learn(call.Users)
 }
 

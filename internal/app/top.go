@@ -52,9 +52,6 @@ func (n *Node) queryNode(ctx context.Context, id, name string, q wire.TopQuery) 
 		err = n.node.Network().CallJSON(ctx, node, peers.CallTop, q, &a)
 	}
 	switch {
-	// The version of a node that has not been heard from is unknown too.
-	case errors.Is(err, peers.ErrUnsupported) && n.node.Network().Version(node) > 0:
-		return top.Unknown(name, false, wire.UnknownRelease)
 	case err != nil && ctx.Err() != nil:
 		return top.Unknown(name, false, "it did not reply in time")
 	case err != nil:

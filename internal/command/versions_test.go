@@ -16,14 +16,14 @@ import (
 // named command. A node must never log an op, command or option that an older replica could not
 // apply.
 
-// Every op and op flag added after release 0.5.0 must be listed in newerOps with the cluster
+// Every op and op flag added after release 0.6.0 must be listed in newerOps with the cluster
 // version that introduced it. Otherwise, it could be written to the log while older nodes are
 // unable to apply it.
-func TestOps_AddedAfterRelease050HaveAClusterVersion(t *testing.T) {
+func TestOps_AddedAfterRelease060HaveAClusterVersion(t *testing.T) {
 	// originalFlags maps each op code to the bit mask of the flags that it supported in release
-	// 0.5.0, whereas formats describes the current ops. Update this table only when Oldest is raised.
+	// 0.6.0, whereas formats describes the current ops. Update this table only when Oldest is raised.
 	originalFlags := map[int]OpFlags{
-		1: 0x3f, 2: 0x54, 3: 0x20, 4: 0, 5: 0x1f, 6: 0x10, 7: 0, 8: 0x1f, 9: 0x20, 10: 0x04, 11: 0x01,
+		1: 0x3f, 2: 0x54, 3: 0x20, 4: 0, 5: 0x1f, 6: 0x10, 7: 0, 8: 0x1f, 9: 0x20, 10: 0x04, 11: 0x03,
 		12: 0, 13: 0x20, 14: 0x07, 15: 0x03, 16: 0xff, 17: 0, 18: 0, 19: 0x20, 20: 0, 21: 0x01, 22: 0,
 		23: 0, 24: 0, 25: 0, 26: 0, 27: 0,
 	}
@@ -95,24 +95,24 @@ func callAt(v clusterversion.Version, line string) []byte {
 	return entry
 }
 
-// While nodes a and b run an older release, CheckEntry must reject entries that use version 6
+// While nodes a and b run an older release, CheckEntry must reject entries that use version 7
 // features, and name those nodes. An empty want means that the entry is accepted; in the first
 // case, "loud" is a key and a value rather than the option. A nil gate stands for a fully upgraded
 // cluster.
 func TestCheckEntry_RejectsEntriesThatOlderNodesCannotApply(t *testing.T) {
-	table := newTableOf(t, clusterversion.V6)
+	table := newTableOf(t, clusterversion.V7)
 	gate := &clusterversion.Gate{Behind: func(clusterversion.Version) []string { return []string{"a", "b"} }}
-	const advice = " needs cluster version 6: upgrade nodes a, b"
+	const advice = " needs cluster version 7: upgrade nodes a, b"
 	for _, c := range []struct {
 		entry []byte
 		want  string
 	}{
-		{callAt(5, "t.mark loud loud QUIET"), ""},
-		{callAt(5, "t.mark k v quiet loud"), "the option LOUD of T.MARK" + advice},
-		{callAt(5, "t.plain k v nonsense"), "wrong number of arguments"},
-		{callAt(5, "t.move a b"), "T.MOVE" + advice},
+		{callAt(6, "t.mark loud loud QUIET"), ""},
+		{callAt(6, "t.mark k v quiet loud"), "the option LOUD of T.MARK" + advice},
+		{callAt(6, "t.plain k v nonsense"), "wrong number of arguments"},
+		{callAt(6, "t.move a b"), "T.MOVE" + advice},
 		// This entry comes from a node that already knows that the cluster version was raised.
-		{callAt(6, "t.move a b"), ""},
+		{callAt(7, "t.move a b"), ""},
 		{AppendStore(Begin(nil), []byte("k"), store.KindBloom, nil, 0), "the type something" + advice},
 	} {
 		err := table.CheckEntry(c.entry, gate)

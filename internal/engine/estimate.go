@@ -31,7 +31,7 @@ func (c *conn) reserveReply(r *request.Request, out *request.Reply) bool {
 	if isSequential && r.ReplyLease == 0 && e.Buffers.Leased() <= budget.Prompt {
 		return true
 	}
-	need := min(e.EstimateReply(r), int(e.Live.Current().OutputLimit))
+	need := min(e.estimateReply(r), int(e.Live.Current().OutputLimit))
 	// The estimate cannot see the values that earlier commands are about to write. Such requests must
 	// not deepen an overdraft.
 	if (c.pending > 0 || r.Form == request.Transaction) && e.Buffers.Above(100, 0) {
@@ -61,10 +61,10 @@ func (c *conn) wasExecuted(r *request.Request) bool {
 	return !isNew
 }
 
-// EstimateReply estimates the size of the stored values that a write will return. For example,
+// estimateReply estimates the size of the stored values that a write will return. For example,
 // "SPOP key 10" on a set of 100 members and 5000 bytes is estimated at 500 bytes. The sizes come from
 // this node's replicas, so scripts and keys without a local replica count as zero.
-func (e *Engine) EstimateReply(r *request.Request) (bytes int) {
+func (e *Engine) estimateReply(r *request.Request) (bytes int) {
 	for i := range r.Ops {
 		if op := &r.Ops[i]; op.ReturnsOld() {
 			bytes += e.bytesReturned(op.Key, nil)

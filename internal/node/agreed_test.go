@@ -78,39 +78,28 @@ func TestAgreedVersion_IsRaisedOnlyAfterAllNodesAreUpgraded(t *testing.T) {
 }
 
 // Release 0.5.0 stores split-rate, whose value 0 disables splits for load.
-func TestSettings_ZeroSplitRateBecomesZeroSplitBusyAfterTheUpgrade(t *testing.T) {
+func TestSettings_ZeroSplitRateBecomesZeroSplitBusy(t *testing.T) {
 	t.Parallel()
 	for rate, wantBusy := range map[string]int64{"0": 0, "500": 70} {
 		bubble.Test(t, func(t *testing.T) {
-			c := &testCluster{t: t, version: clusterversion.V5}
-			c.add(wal.Always)
-			c.add(wal.Always)
+			c := startPeers(t, 2, wal.Always)
 			c.awaitConverged(2)
 			set := func(key, value string) error {
 				_, err := c.nodes[0].meta.Commit(t.Context(), &meta.SetSetting{Key: key, Value: value})
 				return err
 			}
-			hasSettings := func(wantRate string) func() bool {
-				return func() bool {
-					view := c.nodes[0].meta.View()
-					return view.Setting("split-rate") == wantRate && metagroup.SplitRules(view).BusyPercent == wantBusy
-				}
-			}
 			if err := errors.Join(set("split-busy", "70"), set("split-rate", rate)); err != nil {
 				t.Fatal(err)
 			}
-			suite.Eventually(t, "split-rate is in effect", hasSettings(rate))
-			if err := set("split-busy", "70"); (err != nil) != (rate == "0") {
-				t.Errorf("setting split-busy with split-rate %s returned %v, want an error only for 0", rate, err)
-			}
-			for i := range c.nodes {
-				c.powerOff(i)
-				c.opts[i].Cluster.NewestVersion = clusterversion.Newest
-				c.start(i)
-			}
-			suite.Eventually(t, "split-rate has been converted", hasSettings(""))
+			suite.Eventually(t, "split-rate has been converted", func() bool {
+				view := c.nodes[0].meta.View()
+				if got := metagroup.SplitRules(view).BusyPercent; got != wantBusy {
+					t.Fatalf("with split-rate %s, split-busy is %d, want %d", rate, got, wantBusy)
+				}
+				return view.Setting("split-rate") == ""
+			})
 			if err := set("split-busy", "30"); err != nil {
-				t.Errorf("setting split-busy after the upgrade returned %v, want nil", err)
+				t.Errorf("setting split-busy after the conversion returned %v, want nil", err)
 			}
 		})
 	}

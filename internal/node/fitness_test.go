@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
@@ -111,26 +110,17 @@ func TestFitness_NodeWithASlowDiskLeadsNothingUntilItIsRepaired(t *testing.T) {
 	}
 }
 
-func TestFitness_NobodyIsHeldIfWritesDoNotWaitOrAPeerIsTooOld(t *testing.T) {
+func TestFitness_NobodyIsHeldIfWritesDoNotWait(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]*testCluster{"everysec": {}, "version 5": {version: clusterversion.V5}} {
-		bubble.Run(t, name, func(t *testing.T) {
-			c.t = t
-			policy := wal.EverySec
-			if c.version != 0 {
-				policy = wal.Always
-			}
-			for range 3 {
-				c.add(policy)
-			}
-			i, _ := c.settle()
-			c.slowDisk(i, vfs.OpSync)
-			c.writeFor(12 * time.Second)
-			if v := c.nodes[i].own.Verdict(); v.Cause != fitness.None {
-				t.Errorf("the verdict is %+v, want none", v)
-			}
-		})
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.EverySec)
+		i, _ := c.settle()
+		c.slowDisk(i, vfs.OpSync)
+		c.writeFor(12 * time.Second)
+		if v := c.nodes[i].own.Verdict(); v.Cause != fitness.None {
+			t.Errorf("the verdict is %+v, want none", v)
+		}
+	})
 }
 
 func TestFitness_CrashesCountButGracefulRestartsDoNot(t *testing.T) {

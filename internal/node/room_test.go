@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
@@ -19,9 +18,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// nearlyFullCluster returns four nodes that are 85% full. version is as in testCluster.
-func nearlyFullCluster(t *testing.T, version uint8) *testCluster {
-	c := &testCluster{t: t, version: version}
+// nearlyFullCluster returns four nodes that are 85% full.
+func nearlyFullCluster(t *testing.T) *testCluster {
+	c := &testCluster{t: t}
 	for range 4 {
 		c.add(wal.Always)
 	}
@@ -68,7 +67,7 @@ func (c *testCluster) loseLastNode() {
 func TestIncident_NoRoomToReplaceANode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := nearlyFullCluster(t, 0)
+		c := nearlyFullCluster(t)
 		healthtest.Incident(t, health.NoSpareRoom, "of memory", c.findings(0), func() { c.setLevel(50) })
 		c.setLevel(85)
 		c.loseLastNode()
@@ -85,7 +84,7 @@ func TestIncident_NoRoomToReplaceANode(t *testing.T) {
 func TestIncident_NoRoomToDrainANode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := nearlyFullCluster(t, 0)
+		c := nearlyFullCluster(t)
 		for _, op := range []wire.AdminOp{wire.AdminDrain, wire.AdminRemove} {
 			err := c.request(wire.AdminRequest{Op: op, Node: c.ids[3].String()})
 			if !strings.Contains(fmt.Sprint(err), "could not finish") {
@@ -114,7 +113,7 @@ func TestIncident_NoRoomToDrainANode(t *testing.T) {
 func TestRoom_AFullCacheEvictsKeysToRegainItsReplicas(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := nearlyFullCluster(t, 0)
+		c := nearlyFullCluster(t)
 		for _, n := range c.nodes {
 			n.set.Limiter.Evictor.SetEviction("allkeys-lru")
 		}
@@ -125,20 +124,5 @@ func TestRoom_AFullCacheEvictsKeysToRegainItsReplicas(t *testing.T) {
 		c.loseLastNode()
 		c.awaitEmpty(3)
 		c.put("later", "v")
-	})
-}
-
-func TestRoom_IsUnknownBeforeVersion6(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		c := nearlyFullCluster(t, clusterversion.V5)
-		if found := c.findings(0)(); len(found) > 0 {
-			t.Errorf("the cluster has the findings %+v", found)
-		}
-		c.setLevel(70) // the drain leaves less headroom than version 6 requires
-		if err := c.request(wire.AdminRequest{Op: wire.AdminDrain, Node: c.ids[3].String()}); err != nil {
-			t.Fatal(err)
-		}
-		c.awaitEmpty(3)
 	})
 }

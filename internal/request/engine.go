@@ -113,7 +113,6 @@ type Engine interface {
 	BulkWait() time.Duration
 	UndoneAttempts() uint64
 	KillScript(function bool) error
-	EstimateReply(r *Request) (bytes int)
 	LargestScript() (evict func(), largest, aborting int64)
 	FindFunction(ctx context.Context, name []byte) (*script.Script, error)
 	RestoreFunctions(ctx context.Context, sources [][]byte) error

@@ -227,7 +227,6 @@ func (g *generator) concat(e *ast.StringConcatOpExpr, at int) {
 		count++
 		g.into(operand, at+count)
 	}
-	g.chunk.longestConcat = max(g.chunk.longestConcat, count)
 	g.line = e.Line()
 	g.callHelper(concatName, at, count)
 }

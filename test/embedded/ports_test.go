@@ -3,6 +3,7 @@
 package embedded
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"log/slog"
@@ -19,7 +20,9 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
@@ -369,6 +372,41 @@ func TestHello_RejectsOnlyRoutersOfOldReleases(t *testing.T) {
 			t.Errorf("the handshake as %s returned %v, %v; want the status %v", name, reply, err, want)
 		}
 	}
+}
+
+// A router of release 0.5.0 differs from a current one only in that its polls state no version.
+func TestRouterPoll_DisconnectsAnOutdatedRouterAndRejectsItsNextConnection(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		addr := vegadbtest.StartCluster(t, 1).Addrs()[0]
+		encode := func(poll wire.RouterPoll) []byte {
+			body, _ := json.Marshal(poll) // cannot fail for this type
+			return body
+		}
+		for version, isOutdated := range map[uint8]bool{0: true, clusterversion.Oldest: false} {
+			id := fmt.Sprint("router-", version)
+			options := nodeclient.Options{Addresses: []string{addr}, Name: wire.RouterName, Dial: bubble.Dialer(t)}
+			options.Handshake = func(send func(*wire.Request) ([]byte, error)) error {
+				_, err := send(&wire.Request{Op: wire.OpRouter, ID: 1, Body: encode(wire.RouterPoll{RouterID: id})})
+				return err
+			}
+			router, err := nodeclient.Open(t.Context(), options)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer router.Close()
+			poll := wire.RouterPoll{Router: id, RouterID: id, Version: version}
+			_, pollErr := router.Ask(t.Context(), nil, wire.OpRouter, encode(poll))
+			_, pingErr := router.Ask(t.Context(), nil, wire.OpPing, nil)
+			if (pollErr != nil) != isOutdated || (pingErr != nil) != isOutdated {
+				t.Errorf("with version %d, the poll returned %v and the next request %v, want errors: %v",
+					version, pollErr, pingErr, isOutdated)
+			}
+			if isOutdated && !strings.Contains(fmt.Sprint(pingErr), clusterversion.SkipAdvice) {
+				t.Errorf("the next request returned %v, want the upgrade advice", pingErr)
+			}
+		}
+	})
 }
 
 func TestSentinel_NamesTheClientPortAtBothPorts(t *testing.T) {

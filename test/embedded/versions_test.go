@@ -6,7 +6,6 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -15,7 +14,6 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/node"
-	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
@@ -87,8 +85,7 @@ func TestUpgrade_RaisesTheVersionAndReplaysEntriesOfBothVersions(t *testing.T) {
 		if got := versionOf(t, cluster); got != int(clusterversion.Oldest) {
 			t.Fatalf("before the upgrade, the cluster version is %d, want %d", got, clusterversion.Oldest)
 		}
-		// A transaction across partitions logs its steps as calls, which carry a version after the
-		// upgrade.
+		// A transaction across partitions logs its steps as calls, which carry their version.
 		const writes = "EVAL \"for i = 1, 8 do redis.call('RPUSH', 'from', i) redis.call('RPOPLPUSH', 'from', i) end return 1\" 0"
 		resptest.Dial(t, cluster.Addrs()[1]).Want(1, writes)
 		upgrade()
@@ -99,36 +96,5 @@ func TestUpgrade_RaisesTheVersionAndReplaysEntriesOfBothVersions(t *testing.T) {
 			c := resptest.Dial(t, cluster.Addrs()[i])
 			expectEach(c, "VEGA CONSISTENCY LOCAL", "+OK", "EXISTS from", ":0", "LLEN 1", ":2", "LLEN 8", ":2")
 		}
-	})
-}
-
-// A node of release 0.5.0 crashes when it compiles a chain of more than 50 concatenated values, and
-// cannot compile a library with thousands of functions.
-func TestUpgrade_HoldsBackLuaThatCrashesOldNodes(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		script := func(values int) string { return "return 'x'" + strings.Repeat(" .. 'x'", values-1) }
-		library := func(values int) string {
-			return "#!lua name=l\nredis.register_function('f', function() " + script(values) + " end)"
-		}
-		large := library(1) + strings.Repeat(" do local f = function() end end", 3000)
-		cluster, upgrade := startMixedCluster(t)
-		for _, address := range cluster.Addrs()[1:] {
-			c := resptest.Dial(t, address)
-			rejected := resptest.Contains("needs cluster version 6")
-			c.Want(rejected, "FUNCTION LOAD REPLACE", large)
-			c.Want(rejected, "EVAL", script(51), "1", "k")
-			c.Want(rejected, "SCRIPT LOAD", script(51))
-			c.Want(rejected, "FUNCTION LOAD REPLACE", library(51))
-			c.Want(rejected, "FUNCTION RESTORE", rdb.DumpLibraries([][]byte{[]byte(library(51))}), "FLUSH")
-			c.Want(strings.Repeat("x", 50), "EVAL", script(50), "1", "k")
-			c.Want("l", "FUNCTION LOAD REPLACE", library(50))
-		}
-		upgrade()
-		c := resptest.Dial(t, cluster.Addrs()[1])
-		c.Want(strings.Repeat("x", 51), "EVAL", script(51), "1", "k")
-		c.Want("l", "FUNCTION LOAD REPLACE", large)
-		c.Want("l", "FUNCTION LOAD REPLACE", library(51))
-		c.Want(strings.Repeat("x", 51), "FCALL f 0")
 	})
 }

@@ -266,7 +266,7 @@ func TestFollower_WaitsUntilItsStandbyHasTheVersionOfAWrite(t *testing.T) {
 		to, target := start(t, 3, 2, func(c *vegadb.Config) {
 			c.Machine = &vnode.Machine{Network: bubble.Network(t), Adjust: func(o *vnode.Options) {
 				if filepath.Base(o.Dir) == "node1" && !upgraded.Load() {
-					o.Cluster.NewestVersion = clusterversion.V5
+					o.Cluster.NewestVersion = clusterversion.Oldest
 				}
 			}}
 		})

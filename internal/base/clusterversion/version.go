@@ -23,9 +23,9 @@ const (
 const (
 	// Oldest is the lowest version that a peer must support. Files and log entries from all earlier
 	// versions remain readable.
-	Oldest = V5
+	Oldest = V6
 	// OldestRelease names the release that introduced Oldest, for error messages.
-	OldestRelease = "0.5.0"
+	OldestRelease = "0.6.0"
 	// SkipAdvice tells the operator of a node or router that is older than OldestRelease how to upgrade.
 	SkipAdvice = "stop all nodes and routers, and then start the newer release on all of them"
 	// Newest is the highest version that this build supports.

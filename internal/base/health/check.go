@@ -95,13 +95,3 @@ func Lookup(code Code) (c Check, known bool) {
 	}
 	return Check{}, false
 }
-
-// ForWriteCause returns the code of the check that has the given WriteCause.
-func ForWriteCause(cause string) Code {
-	for _, c := range serverChecks {
-		if c.WriteCause == cause {
-			return c.Code
-		}
-	}
-	return Code(cause)
-}

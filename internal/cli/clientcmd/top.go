@@ -78,49 +78,19 @@ func (a *app) sampleTop(ctx context.Context) (*topSample, error) {
 		return nil, err
 	}
 	s := &topSample{}
-	var nodes []wire.NodeStatus
 	var wg sync.WaitGroup
-	wg.Go(func() { nodes = a.addHealth(ctx, s) })
-	request := (&wire.AdminRequest{Op: wire.AdminTop}).Append(nil)
-	reply, err := db.Admin(ctx, request)
+	wg.Go(func() { a.addHealth(ctx, s) })
+	reply, err := db.Admin(ctx, (&wire.AdminRequest{Op: wire.AdminTop}).Append(nil))
 	wg.Wait()
 	s.Time = a.Now()
-	if errors.Is(err, client.ErrUnsupported) {
-		return s, s.loadDuringUpgrade(ctx, db, request, nodes)
-	}
 	if err != nil {
 		return nil, err
 	}
 	return s, json.Unmarshal(reply, &s.Top)
 }
 
-// loadDuringUpgrade looks for a node that supports the request. If there is none, it lists all nodes
-// as unknown.
-func (s *topSample) loadDuringUpgrade(
-	ctx context.Context, db *client.Client, request []byte, nodes []wire.NodeStatus,
-) error {
-	const why = "top is not available at this address until the servers have been upgraded"
-	s.Top = wire.Top{Clients: []wire.TopClient{}, Commands: []wire.TopCommand{}, Keys: []wire.TopKey{}}
-	for _, n := range nodes {
-		if n.State == wire.NodeRemoved {
-			continue
-		}
-		if n.State != wire.NodeDown {
-			if reply, err := db.Admin(ctx, request, client.WithNode(n.ID)); err == nil {
-				s.Top = wire.Top{}
-				return json.Unmarshal(reply, &s.Top)
-			}
-		}
-		s.Servers = append(s.Servers, wire.TopServer{Name: n.Name, Unknown: why})
-	}
-	if len(s.Servers) == 0 {
-		return wire.NewError(wire.Unsupported, why)
-	}
-	return nil
-}
-
-// addHealth sets the verdict and the findings of s, and returns the cluster's nodes.
-func (a *app) addHealth(ctx context.Context, s *topSample) (nodes []wire.NodeStatus) {
+// addHealth sets the verdict and the findings of s.
+func (a *app) addHealth(ctx context.Context, s *topSample) {
 	s.Verdict = "unknown"
 	s.Findings = []health.Finding{}
 	var h status.Health
@@ -132,18 +102,16 @@ func (a *app) addHealth(ctx context.Context, s *topSample) (nodes []wire.NodeSta
 	}
 	if statusErr == nil {
 		h = status.Evaluate(v.Status)
-		nodes = v.Status.Nodes
 	} else if errors.Is(statusErr, client.ErrPermission) {
 		s.HealthError = "only an administrator may see it"
-		return nil
+		return
 	} else if facts, err := a.nodeWithoutPeers(ctx, statusErr); err == nil {
 		h = status.EvaluateAlone(facts)
 		a.noStatus = statusErr
 	} else {
 		s.HealthError = a.explain(err).Message
-		return nil
+		return
 	}
 	s.Verdict = h.Verdict.String()
 	s.Findings = append(s.Findings, h.Findings...)
-	return nodes
 }

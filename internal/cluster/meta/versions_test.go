@@ -19,15 +19,15 @@ import (
 // know to the cluster version that it requires. These tests keep both tables complete as ops are
 // added.
 
-// An older node halts on a command that it does not know, so every op added since release 0.5.0
+// An older node halts on a command that it does not know, so every op added since release 0.6.0
 // must declare its required cluster version in NewerOps.
-func TestNewOps_OpsAddedAfterRelease050HaveAVersion(t *testing.T) {
-	// These are the ops in release 0.5.0. Old logs may contain any of them, so none may ever be
+func TestNewOps_OpsAddedAfterRelease060HaveAVersion(t *testing.T) {
+	// These are the ops in release 0.6.0. Old logs may contain any of them, so none may ever be
 	// removed.
-	released := strings.Fields(`add-late-script add-script drain flush-scripts forget join mark-down mark-up
-		pause raise-databases raise-version-offset record-hashes remove replace-replica report
-		request-rebalance resume set-excluded set-libraries set-replicas set-setting set-targets set-users
-		split start-verification undrain update-member`)
+	released := strings.Fields(`add-late-script add-script avoid drain edit-libraries edit-users flush-scripts
+		forget join mark-down mark-up pause raise-databases raise-version-offset record-hashes remove
+		replace-replica report request-rebalance resume set-excluded set-libraries set-replicas set-setting
+		set-targets set-users split start-verification undrain update-member`)
 	got := slices.Sorted(maps.Keys(newOps()))
 	got = slices.DeleteFunc(got, func(name string) bool { return NewerOps[name] > clusterversion.Oldest })
 	if !slices.Equal(got, released) {

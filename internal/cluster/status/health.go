@@ -228,12 +228,9 @@ func (h *Health) checkNodes(v *View) {
 		case wire.NodeRemoved:
 			continue
 		case wire.NodeDown:
-			// A node of release 0.5.0 shows a peer as down if only the link to it is broken.
-			if !v.linkIsBroken(n.ID) {
-				f := h.raise(health.NodeDown, n.Name, "node %s is down", n.Name)
-				if n.Since > 1 { // 1 stands for a node that has never been heard from
-					f.SinceMs = n.Since
-				}
+			f := h.raise(health.NodeDown, n.Name, "node %s is down", n.Name)
+			if n.Since > 1 { // 1 stands for a node that has never been heard from
+				f.SinceMs = n.Since
 			}
 			if n.Excluded {
 				h.note("node %s has been replaced and no longer counts toward any majority: start it again, "+

@@ -1,9 +1,7 @@
 package status
 
 import (
-	"maps"
 	"slices"
-	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -16,10 +14,7 @@ import (
 // ClusterStatus.
 func EvaluateAlone(facts *stats.Facts) (h Health) {
 	h.addReported(&wire.ClusterStatus{
-		Nodes: []wire.NodeStatus{{
-			Name: facts.Node.Name, Health: facts.Health, RejectsWrites: facts.RejectsWrites,
-			PubSubFailing: facts.Server.PubSubFailing,
-		}},
+		Nodes:   []wire.NodeStatus{{Name: facts.Node.Name, Health: facts.Health}},
 		Routers: facts.Routers,
 	})
 	health.Sort(h.Findings)
@@ -29,27 +24,15 @@ func EvaluateAlone(facts *stats.Facts) (h Health) {
 // addReported adds the servers' own findings, except for those that another finding explains better.
 func (h *Health) addReported(st *wire.ClusterStatus) {
 	var reported []health.Finding
-	var unknown []string
 	for _, n := range st.Nodes {
 		if n.Health != nil {
 			reported = append(reported, n.Health.Findings...)
-			continue
-		}
-		reported = append(reported, olderFindings(&n)...)
-		if n.Admission != "" { // only a node that has responded has an Admission
-			unknown = append(unknown, "node "+n.Name)
 		}
 	}
 	for _, r := range st.Routers {
 		if r.Health != nil {
 			reported = append(reported, r.Health.Findings...)
-		} else {
-			unknown = append(unknown, "router "+r.Name)
 		}
-	}
-	if len(unknown) > 0 {
-		h.note("the health checks that are new in release 0.6.0 are unknown for %s, until all servers "+
-			"run that release", strings.Join(unknown, ", "))
 	}
 
 	full := map[string]bool{} // by server
@@ -82,18 +65,4 @@ func (h *Health) backdate(watched health.Finding) {
 			f.SinceMs = watched.SinceMs
 		}
 	}
-}
-
-// olderFindings converts the problems that a node of release 0.5.0 reports.
-func olderFindings(n *wire.NodeStatus) (findings []health.Finding) {
-	add := func(code health.Code, text string) {
-		findings = append(findings, health.NewFinding(code, n.Name, "node "+n.Name+" "+text))
-	}
-	for _, cause := range slices.Sorted(maps.Keys(n.RejectsWrites)) {
-		add(health.ForWriteCause(cause), health.RejectsWritesText+n.RejectsWrites[cause])
-	}
-	if n.PubSubFailing {
-		add(health.PubSubFailing, health.PubSubFailingText)
-	}
-	return findings
 }

@@ -108,7 +108,6 @@
 //	frames    → a greeting or a keepalive, then opaque data    ← keepalives only
 //
 //	urgent    → as for frames                                  ← keepalives, and opaque data
-//	                                                             from version 6
 //
 //	snapshot  → i64 body size (-1 if unknown), header          ← keepalives, then at any time
 //	          → u8 1, piece of the body (zero or more)           u8 0 (accepted), or

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
@@ -84,10 +83,6 @@ func (p *peer) runUrgent(ctx context.Context, addr string) {
 // receiveUrgent is the receive loop of an urgent connection. It passes frames to the Handler as
 // long as the sending process also has a main connection, and discards them otherwise.
 func (p *peer) receiveUrgent(c *conn, boot uint64) error {
-	var replyOn *conn
-	if c.version >= clusterversion.V6 {
-		replyOn = c
-	}
 	frames := c.frames(urgentBytes, p.t.limits.Idle)
 	for first := true; ; first = false {
 		frame, err := frames.next()
@@ -98,7 +93,7 @@ func (p *peer) receiveUrgent(c *conn, boot uint64) error {
 			return err
 		}
 		if len(frame) > 0 {
-			p.deliverUrgent(boot, frame, replyOn)
+			p.deliverUrgent(boot, frame, c)
 		}
 	}
 }
@@ -117,7 +112,7 @@ func (p *peer) receiveResponses(c *conn, boot uint64) error {
 }
 
 // deliverUrgent passes an urgent frame to the Handler if the sending process is between its PeerUp
-// and PeerDown calls. Otherwise it discards the frame. Responses use replyOn, unless it is nil.
+// and PeerDown calls. Otherwise it discards the frame. Responses use replyOn.
 func (p *peer) deliverUrgent(boot uint64, frame []byte, replyOn *conn) {
 	p.receivedFrames.Add(1)
 	p.mu.Lock()

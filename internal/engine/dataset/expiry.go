@@ -3,7 +3,6 @@ package dataset
 import (
 	"context"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -38,8 +37,7 @@ func (d *Dataset) SettleExpiry(ctx context.Context, p *partition.Partition, now 
 	switch {
 	case p.IsStandalone() || d.Leadership.Leads(p):
 		err = p.SealExpiry(ctx, now)
-	// The leaders of an older release cannot seal.
-	case p.SettledTime() < now && d.ClusterVersion.Current() >= clusterversion.V6:
+	case p.SettledTime() < now:
 		err = d.sealAtLeader(ctx, p, now)
 	}
 	if err != nil || p.Locks() == nil {

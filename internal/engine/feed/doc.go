@@ -20,7 +20,7 @@
 //     the request fails with wire.Compacted.
 //   - The caller checks the user's permissions before a request starts, and this package checks
 //     them again after every wait.
-//   - From cluster version 6, a user who may not read the change log receives only the changes
+//   - A user who may not read the change log receives only the changes
 //     that were made since that user began to watch.
 //   - A waiting request is charged to its client's memory account, and waits for at most 30
 //     seconds.

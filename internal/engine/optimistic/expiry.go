@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -127,13 +126,9 @@ func (b *jobBatch) renewForWait() {
 // by the leaders. It returns early enough for a request to reach them before the window begins, and
 // makes the View send the window along.
 func (c *clusterCommitter) approachWindow() error {
-	// The leaders of an older release cannot wait, so the request has to arrive within the window.
-	leadersWait := c.ws.clusterVersion >= clusterversion.V6
 	var early time.Duration
 	if c.window.lead > 0 {
-		if leadersWait {
-			early = min(minLead+c.window.lead/4, maxLeaderWait)
-		}
+		early = min(minLead+c.window.lead/4, maxLeaderWait)
 		c.renewForWait()
 		c.runner.Set.AwaitTime(c.runner.Ctx, never, c.untilWindow()-early)
 		early += minLead
@@ -141,7 +136,7 @@ func (c *clusterCommitter) approachWindow() error {
 	if c.windowClosed() {
 		return errWindowMissed
 	}
-	if end := c.windowEnd(); leadersWait && (end != never || early > 0) {
+	if end := c.windowEnd(); end != never || early > 0 {
 		c.Window = exchange.Window{From: c.ws.now, Until: end - 1, Wait: early}
 	}
 	return nil

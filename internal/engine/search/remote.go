@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
@@ -47,7 +46,7 @@ const (
 // These flags are added to the encoded action.
 const (
 	leaseFlag = 1 << 6 // subquery.useLease is true
-	limitFlag = 1 << 7 // subquery.resultLimit is present; requires cluster version 6
+	limitFlag = 1 << 7 // subquery.resultLimit is present
 )
 
 // spareDivisor is the fraction of the free memory that results may take without a reservation.
@@ -59,7 +58,7 @@ const spareDivisor = 8
 // a share of the free memory.
 func (r *round) limitResults() {
 	r.resultLimit = 0
-	if !r.action.returnsRows() || r.data.ClusterVersion.Current() < clusterversion.V6 {
+	if !r.action.returnsRows() {
 		return
 	}
 	r.resultLimit = max(r.lease.Spare(), freeBytes)

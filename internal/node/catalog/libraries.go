@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
@@ -120,10 +119,7 @@ func (l *Libraries) Set(
 		l.Network.AwaitPeers(ctx)
 		return nil
 	}
-	var proposal meta.Op = op
-	if l.Meta.Version.Current() >= clusterversion.V6 {
-		proposal = op.AsEdit(seen)
-	}
+	proposal := op.AsEdit(seen)
 	var result meta.Result
 	if session == nil {
 		result, err = l.Meta.Propose(ctx, proposal)

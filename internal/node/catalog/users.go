@@ -6,7 +6,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/textfile"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
@@ -113,7 +112,7 @@ func (u *Users) SwapUsers(ctx context.Context, seen uint64, document string) (sw
 // the lines that differ.
 func (u *Users) swapOp(seen uint64, document string) meta.Op {
 	view := u.Meta.View()
-	if view.UsersRevision != seen || u.Meta.Version.Current() < clusterversion.V6 {
+	if view.UsersRevision != seen {
 		return &meta.SetUsers{Document: document, Seen: seen}
 	}
 	head, tail := textfile.CommonLines(view.UsersDoc, document)

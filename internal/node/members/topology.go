@@ -5,7 +5,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -99,7 +98,7 @@ func (c *TopologyCache) CheckAbsentMembers() {
 
 // runs returns the value for wire.TopologyNode.Runs.
 func (c *TopologyCache) runs(m *meta.Member) bool {
-	if m.Up() || c.Answers == nil || c.Partitions.Version.Current() < clusterversion.V6 {
+	if m.Up() || c.Answers == nil {
 		return false
 	}
 	return m.ID == c.Leaders.Self() || c.Answers(m.ID)

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/health"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -41,9 +40,6 @@ func (r *Replica) Mutes() health.Mutes {
 // Mute mutes a health check in the whole cluster until the given time, or ends its mute if untilMs
 // is 0.
 func (r *Replica) Mute(ctx context.Context, code health.Code, untilMs int64) error {
-	if err := r.Version.Check("muting a health check", clusterversion.V6); err != nil {
-		return err
-	}
 	// Operators mute checks during outages. A proposal would then time out with an unknown outcome, and
 	// might take effect much later.
 	if !r.Sync(ctx, majorityTimeout) {

@@ -85,7 +85,7 @@ func (c *clockChecker) askOne() {
 	for i := 0; view != nil && i < len(view.Members); i++ {
 		c.turn = (c.turn + 1) % len(view.Members)
 		peer := view.Members[c.turn].ID
-		if c.states.inContact(peer) && c.Network.Supports(peer, newerFrames[FrameAskTime]) {
+		if c.states.inContact(peer) {
 			c.begin(nil)
 			c.ask(peer)
 			return

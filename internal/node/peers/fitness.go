@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/fitness"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
@@ -100,7 +99,7 @@ func (f *Fitness) forgive() bool {
 func (f *Fitness) Run(ctx context.Context) {
 	for {
 		wait := fitness.CalmInterval
-		if view := f.Meta.View(); view != nil && f.Meta.Version.Current() >= clusterversion.V6 {
+		if view := f.Meta.View(); view != nil {
 			wait = f.step(view)
 		}
 		// An idle node spends most of its CPU time on waking up, so it does all periodic work together.

@@ -21,7 +21,7 @@ var le = binary.LittleEndian
 //
 //	flags u16 | sequence u64 | address length u8 | address | for each group led: group u32, term u64
 //
-// From cluster version 6, the sender's fitness.Standing follows, unless it is the zero value.
+// The sender's fitness.Standing follows, unless it is the zero value.
 //
 // The sender increments the sequence number whenever the content changes. This lets a receiver
 // ignore an old frame that arrives through the relay after a newer one.

@@ -13,7 +13,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
-	"github.com/prakashpandey/vegadb/internal/node/room"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -80,9 +79,7 @@ func (c *Collector) Report() Report {
 	if rules := metagroup.SplitRules(k.Meta.View()); rules.Auto || rules.PerNode > 0 {
 		r.Usage = k.Splits.Report()
 	}
-	if room.Applies(k.Meta.View()) {
-		r.Room = k.Room.Report()
-	}
+	r.Room = k.Room.Report()
 	if p := k.Splitter.AwaitingMemory(); p != nil {
 		r.SplitsAwaitingMemory = []int{p.Number}
 	}

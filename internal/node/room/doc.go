@@ -9,9 +9,6 @@
 //   - [Meter.ReplicaBytes] sizes a requested split of a partition whose leader does not report.
 //   - The cluster status carries each node's report, and [Forecast] interprets them.
 //
-// Nothing is measured until the cluster runs at version 6, because the room of an older node is
-// unknown. Until then, replicas move regardless of room.
-//
 // # Goroutines and locks
 //
 // The node runs [Meter.Run] in its own goroutine. All other methods are safe for concurrent use, and

@@ -27,9 +27,7 @@ func viewOf(state *meta.State, rooms meta.Rooms, contacts *peers.States, nowMs i
 	if grace, err := time.ParseDuration(metagroup.Setting(state, metagroup.SettingReplaceAfter)); err == nil {
 		v.GraceMs = grace.Milliseconds()
 	}
-	if Applies(state) {
-		v.Rooms = rooms
-	}
+	v.Rooms = rooms
 	return v
 }
 
@@ -59,9 +57,6 @@ func (m *Meter) DrainShortage(ctx context.Context, node ring.NodeID) *wire.Short
 	// Another drain may just have been accepted by another node. Without a quorum, this one fails anyway.
 	m.Meta.Sync(ctx, time.Second)
 	state := m.Meta.View()
-	if !Applies(state) {
-		return nil
-	}
 	return convert(meta.DrainShortage(state, viewOf(state, m.collect(ctx), m.Peers, m.Partitions.Now()), node))
 }
 

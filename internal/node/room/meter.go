@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
@@ -52,9 +51,6 @@ func NewMeter(c Config) *Meter {
 	c.Network.HandleCall(peers.CallRoom, peers.ReplyJSON(m.Report))
 	return m
 }
-
-// Applies reports whether the cluster's version allows placement to consider room.
-func Applies(view *meta.State) bool { return metagroup.AgreedVersion(view) >= clusterversion.V6 }
 
 // Report returns this node's measurements, or nil while it is loading its data. It blocks while a
 // partition is applying a long entry.

@@ -9,7 +9,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
-	"github.com/prakashpandey/vegadb/internal/node/room"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -71,7 +70,7 @@ func sumUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) (sums []me
 func incomingBytes(view *meta.State, sums []meta.Usage) map[ring.NodeID]int64 {
 	incoming := map[ring.NodeID]int64{}
 	for _, m := range meta.Moves(view) {
-		if room.Applies(view) && m.Partition < len(sums) {
+		if m.Partition < len(sums) {
 			incoming[m.To] += sums[m.Partition].Bytes
 		}
 	}
@@ -120,9 +119,6 @@ func (r *UsageReport) missingDisk(partitionBytes, incomingBytes int64) int64 {
 // DiskShortage returns the nodes that lack the disk space to split one of view's partitions,
 // according to fresh reports. It leaves out the nodes that do not respond.
 func (m *SplitMeter) DiskShortage(ctx context.Context, view *meta.State, partition int) []wire.MissingRoom {
-	if !room.Applies(view) {
-		return nil
-	}
 	return m.diskShortage(ctx, view, peers.QueryAll(ctx, m.Network, peers.CallUsage, m.Report()), partition)
 }
 

@@ -58,7 +58,7 @@ type Facts struct {
 // Router describes a router as of its latest poll of a node.
 type Router struct {
 	Name   string         `json:"name"`
-	Health *health.Report `json:"health,omitempty"` // nil if the router runs release 0.5.0
+	Health *health.Report `json:"health,omitempty"`
 }
 
 // Node describes the node and its data.

@@ -83,8 +83,7 @@ type NodeStatus struct {
 	// operator kept it from leading, in Unix ms, or 0.
 	Fitness *Fitness `json:"fitness,omitempty"`
 	Avoided int64    `json:"avoided_ms,omitempty"`
-	// Health holds the node's own findings. It is nil if the node did not respond, or if it or the
-	// responding node runs release 0.5.0.
+	// Health holds the node's own findings. It is nil if the node did not respond.
 	Health *health.Report `json:"health,omitempty"`
 	// DiskFails is set if the node's disk is full or unresponsive.
 	DiskFails bool `json:"disk_fails,omitempty"`

@@ -10,10 +10,6 @@ import (
 // by its bytes. To encode a body incrementally, record start := len(dst), call BeginCommand, append
 // each argument with AppendSized, and then call FinishCommand(dst, start, n).
 
-// MaxArgsBeforeV6 is the largest number of arguments, including the command name, that release 0.5.0
-// can decode. In later releases, only the size of the frame limits their number.
-const MaxArgsBeforeV6 = 1 << 20
-
 const commandHeader = 1 + 4
 
 // BeginCommand appends the RESP version (2 or 3) that the reply should use, and a placeholder for

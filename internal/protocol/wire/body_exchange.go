@@ -125,10 +125,10 @@ const (
 	RecordOfRouter    = 1 << iota // the subscriptions belong to a router
 	RecordTableBegins             // first record of a server's full subscription table
 	RecordTableEnds               // last record of a server's full subscription table
-	RecordForRouters              // only for routers; sent by release 0.5.0, for a PUBLISH to each node
+	_                             // no longer used
 	RecordAfterLoss               // earlier messages were lost, so subscribers must be disconnected
-	RecordMayBeOld                // a node pulled it after a long time out of touch; requires cluster version 6
-	RecordMayOvertake             // After may omit a record that a restarted node forgot; requires cluster version 6
+	RecordMayBeOld                // a node pulled it after a long time out of touch
+	RecordMayOvertake             // After may omit a record that a restarted node forgot
 )
 
 // Record is one element of a server's stream. It carries messages or subscription changes, or it
@@ -174,7 +174,7 @@ const (
 	ExchangeHasTable              // the node has the requester's subscription table
 	ExchangeMembers               // Members is present
 	ExchangeNeeded                // the sender's subscribers depend on this node
-	ExchangeUptime                // also return UptimeMs, if the node has restarted; requires cluster version 6
+	ExchangeUptime                // also return UptimeMs, if the node has restarted
 	ExchangeRestarted             // UptimeMs is present
 )
 

@@ -74,7 +74,7 @@ func (w *WatchBody) Decode(body []byte, lim *Limits) error {
 func AppendWatchReader(body []byte, reader uint64) []byte { return le.AppendUint64(body, reader) }
 
 // DecodeWithReader is like Decode for a request with the WatchReader flag, whose body ends with a
-// u64 that identifies the user of a proxy's client. Proxies set the flag from cluster version 6.
+// u64 that identifies the user of a proxy's client.
 func (w *WatchBody) DecodeWithReader(body []byte, lim *Limits) (reader uint64, err error) {
 	end := len(body) - 8
 	if end < 0 {

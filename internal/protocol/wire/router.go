@@ -29,7 +29,8 @@ type RouterPoll struct {
 	UsersRevision uint64 `json:"users_revision,omitempty"`
 	// Health holds the router's findings, which the node adds to the cluster status.
 	Health *health.Report `json:"health,omitempty"`
-	// Version is the highest cluster version that the router supports. It is absent before version 6.
+	// Version is the highest cluster version that the router supports. Release 0.6.0 omits it
+	// from the first request on a connection.
 	Version uint8 `json:"version,omitempty"`
 	// Leaving is set in the last poll of a router that is shutting down.
 	Leaving bool `json:"leaving,omitempty"`

@@ -85,10 +85,7 @@ const LargeBacklog = 1 << 20
 // Backlog returns the bytes that are waiting in both directions.
 func (t *Traffic) Backlog() int64 { return t.InputBacklog + t.OutputBacklog }
 
-// UnknownRelease is TopServer.Unknown for a server that is too old to be asked.
-const UnknownRelease = "its release does not report its load; upgrade it"
-
-// TopQuery is what a node asks of the other nodes and of the routers. It needs cluster version 6.
+// TopQuery is what a node asks of the other nodes and of the routers.
 type TopQuery struct {
 	// Disconnect, if set, asks the server to close a client's connections instead of reporting.
 	Disconnect *ClientGroup `json:"disconnect,omitempty"`

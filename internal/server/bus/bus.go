@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/threshold"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -55,8 +54,6 @@ type Options struct {
 	Router, Standalone bool
 	// Restarted is set if an earlier process may have acknowledged records under this node's ID.
 	Restarted bool
-	// Version returns the cluster version.
-	Version func() clusterversion.Version
 	// Buffers is the budget that the memory of queues and tables is charged to.
 	Buffers *budget.Budget
 	// Starting reports whether the node is still waiting to learn about its cluster. The bus does

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -122,7 +121,6 @@ func (c *cluster) start(i int) {
 	s.Bus = New(Options{
 		Router:    i >= c.nodes,
 		Restarted: c.server(i) != nil,
-		Version:   func() clusterversion.Version { return clusterversion.Newest },
 		Buffers:   budget.New(func() int64 { return bufferBytes }),
 		Epoch:     context.Background,
 		Starting: func() bool {

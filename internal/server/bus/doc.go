@@ -133,7 +133,7 @@
 // # Restarts
 //
 // A node that restarts forgets the records that it has acknowledged, so a majority may no longer know a
-// complete record that some unreachable node still holds. From cluster version 6, nodes report when they
+// complete record that some unreachable node still holds. Nodes report when they
 // restarted, and a set of nodes is trusted only for as long as a quorum of them has been running. Four
 // rules follow from that (restarts.go):
 //

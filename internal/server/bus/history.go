@@ -222,8 +222,7 @@ func (b *Bus) accept(r *wire.Record, silently bool) {
 	if r.Flags&wire.RecordAfterLoss != 0 && !isDuplicate {
 		b.handleLoss()
 	}
-	isForOthers := r.Flags&wire.RecordForRouters != 0 && !b.o.Router
-	if !isDuplicate && !isForOthers && !silently && !b.isEarlier(r) {
+	if !isDuplicate && !silently && !b.isEarlier(r) {
 		for i := range r.Messages {
 			b.o.Deliver(&r.Messages[i])
 		}

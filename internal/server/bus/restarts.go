@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -28,9 +27,6 @@ const (
 	// majority does not lead.
 	clockTolerance = time.Second
 )
-
-// tracksRestarts reports whether the cluster version allows the flags that this file uses.
-func (b *Bus) tracksRestarts() bool { return b.o.Version() >= clusterversion.V6 }
 
 // reportUptime tells the sender of a request when this node restarted. A standalone node has no other
 // nodes that could remember more.
@@ -97,7 +93,7 @@ func (b *Bus) rememberedSince(cond func(*peer) bool) time.Time {
 	}
 	if b.peers.isMember {
 		var own time.Time
-		if b.o.Restarted && b.tracksRestarts() {
+		if b.o.Restarted {
 			own = b.startedAt
 		}
 		boots = append(boots, own)
@@ -144,7 +140,7 @@ func (b *Bus) mayBeForgotten(c *chunk) bool {
 // flagIfDelayed marks a pulled record that its source may have held for a long time, so that the servers
 // that pull it from this node do not mistake it for a new one.
 func (b *Bus) flagIfDelayed(r *wire.Record, from *peer) {
-	if b.now-from.syncedAt > staleTimeout && b.tracksRestarts() {
+	if b.now-from.syncedAt > staleTimeout {
 		r.Flags |= wire.RecordMayBeOld
 	}
 }

@@ -177,13 +177,6 @@ func (c *ConnBackend) Execute(r *request.Request, out *request.Reply) (pending b
 // forward passes a request to the pipeline. If pending is true, the reply is delivered later.
 // Otherwise it is already in out, or err is set.
 func (c *ConnBackend) forward(r *request.Request, slots *ring.Table, out *request.Reply) (pending bool, err error) {
-	for i := range r.Commands {
-		if cmd := &r.Commands[i]; cmd.Spec.Has(command.ScriptBySource) {
-			if err := c.proxy.Scripts.CheckForwarding(cmd.Args[1]); err != nil {
-				return false, request.ScriptError(err)
-			}
-		}
-	}
 	atRisk := c.pushes.AtRisk(r)
 	if r.Ordered() {
 		err = c.forwardCommands(r, atRisk)
@@ -204,7 +197,7 @@ func (c *ConnBackend) forwardCommands(r *request.Request, atRisk [][]byte) error
 		return err
 	}
 	reply := c.client.Defer()
-	in := pipeline.Arrival{Request: r, Reply: reply, Proto: reply.W.Proto, AtRisk: atRisk, Estimate: c.estimate(r)}
+	in := pipeline.Arrival{Request: r, Reply: reply, Proto: reply.W.Proto, AtRisk: atRisk}
 	if c.blocked != nil {
 		in.BlocksUntil = c.blocked.until
 	}

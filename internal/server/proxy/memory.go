@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/request/forward"
@@ -28,22 +27,6 @@ func (e environment) IsOverdrawn() bool {
 		isOverdrawn.Store(false)
 	}
 	return isOverdrawn.Load()
-}
-
-func (e environment) NodesEnforceLeases() bool {
-	return e.c.cluster.Version().Current() >= clusterversion.V6
-}
-
-// estimate returns the memory to reserve for the reply to r. Only nodes that do not enforce leases
-// make that necessary, and only this node's own replicas make it possible.
-func (c *ConnBackend) estimate(r *request.Request) (bytes int) {
-	if c.engine == nil || (environment{c}).NodesEnforceLeases() || !r.WritesAndReturnsData() {
-		return 0
-	}
-	if bytes = c.engine.EstimateReply(r); bytes <= budget.Prompt {
-		return 0
-	}
-	return min(bytes, int(c.proxy.Buffers.RequestCapacity()/4)) // an overestimate must not fail the request
 }
 
 // lease returns the lease that pays for the call's reply.

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/top"
 )
@@ -35,9 +34,6 @@ func (s *Service) QueryRouters(ctx context.Context, q wire.TopQuery) (answers []
 func (s *Service) queryRouter(ctx context.Context, name string, router *routerState, q wire.TopQuery) wire.TopAnswer {
 	if router.conn.Closed() {
 		return top.Unknown(name, true, "it has disconnected")
-	}
-	if router.version < clusterversion.V6 {
-		return top.Unknown(name, true, wire.UnknownRelease)
 	}
 	var a wire.TopAnswer
 	reply, err := s.routers.send(ctx, router, wire.RouterCall{ID: s.routers.lastID.Add(1), Top: &q})

@@ -63,21 +63,16 @@ func handleWatch(s *frontEnd, cmd call) {
 	}
 }
 
-// maxWatchedBeforeV6 is the number of missing keys whose absence a node of release 0.5.0 can prove.
-// With more of them, EXEC could abort on every attempt.
-const maxWatchedBeforeV6 = 1 << 16
-
 // checkWatch returns an error if the connection may not watch keys in addition to its current ones.
 func (s *frontEnd) checkWatch(keys [][]byte) error {
 	t := &s.transaction
 	if t.open {
 		return errWatchInMulti
 	}
-	added := t.unwatched(keys)
-	if t.bytes+memoryOf(added) > int(s.settings().MaxQueryBytes) {
+	if t.bytes+memoryOf(t.unwatched(keys)) > int(s.settings().MaxQueryBytes) {
 		return errTransactionTooLarge
 	}
-	return s.shared.CheckCountBeforeV6(len(t.watched)+len(added), maxWatchedBeforeV6, "watched keys")
+	return nil
 }
 
 // unwatched returns the keys that the connection is not watching yet, each of them once.

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 	"github.com/prakashpandey/vegadb/internal/base/health"
@@ -52,9 +51,6 @@ type Options struct {
 	// RouterID identifies a process that has no node. It consists of 32 hexadecimal digits and
 	// changes on every restart.
 	RouterID string
-	// NodesVersion is the highest cluster version that any node has reported to this router. It is
-	// not set on a node.
-	NodesVersion *clusterversion.Gate
 	// Users holds the users that clients can log in as. If it is nil, the users of UserManager are
 	// used. UserManager applies changes to the users, and is nil in vega-router. If both are nil,
 	// the only user is the default user, with no password.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"fmt"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -125,34 +124,13 @@ func (p *Process) IsStandby() bool {
 // of its cluster.
 func (p *Process) Starting() bool { return p.HasNode() && (!p.Local.Ready() || !p.Users.Known()) }
 
-// ClusterVersion returns the cluster version that all nodes support, to the best of this process's
+// ClusterVersion returns the cluster version that all nodes support, to the best of this node's
 // knowledge.
-func (p *Process) ClusterVersion() clusterversion.Version { return p.versionGate().Current() }
-
-func (p *Process) versionGate() *clusterversion.Gate {
-	if p.HasNode() && p.HasProxy() {
-		return p.Cluster.Version()
+func (p *Process) ClusterVersion() clusterversion.Version {
+	if !p.HasProxy() {
+		return clusterversion.Newest
 	}
-	return p.NodesVersion
-}
-
-// CheckArgumentCount returns an error if some node of the cluster could not decode a command with n
-// arguments.
-func (p *Process) CheckArgumentCount(n int) error {
-	return p.CheckCountBeforeV6(n, wire.MaxArgsBeforeV6, "arguments in a command")
-}
-
-// CheckCountBeforeV6 returns an error if a request has n items, which is more than the limit of
-// release 0.5.0, and the cluster may still have a node of that release.
-func (p *Process) CheckCountBeforeV6(n, limit int, items string) error {
-	if n <= limit {
-		return nil
-	}
-	feature := fmt.Sprintf("using more than %d %s", limit, items)
-	if err := p.versionGate().Check(feature, clusterversion.V6); err != nil {
-		return wire.NewError(wire.InvalidArgument, err.Error()+"; nothing was executed")
-	}
-	return nil
+	return p.Cluster.Version().Current()
 }
 
 // AwaitSafe blocks until the log is safe up to position, so that replies that depend on that

@@ -21,7 +21,6 @@ func (ms *Messaging) newBus() *bus.Bus {
 		Router:      !ms.process.HasNode(),
 		Standalone:  !ms.process.HasProxy(),
 		Restarted:   ms.process.HasNode() && ms.process.Local.State.HasRestarted(),
-		Version:     ms.process.ClusterVersion,
 		Buffers:     ms.process.Buffers,
 		Epoch:       ms.process.Users.Epoch,
 		Starting:    ms.process.Starting,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -29,13 +30,22 @@ const (
 	// expiredRouterTime is how long a router that was disconnected, and has not reconnected, is
 	// still reported as not having confirmed a change.
 	expiredRouterTime = time.Minute
+	// maxOutdatedRouters bounds routerConns.outdated. A router that is forgotten is rejected again at
+	// its next poll.
+	maxOutdatedRouters = 1024
 )
+
+// ErrOutdatedRouter rejects a router that does not support clusterversion.Oldest.
+var ErrOutdatedRouter = wire.NewError(wire.UnsupportedVersion, "the nodes require routers of release "+
+	clusterversion.OldestRelease+" or later; "+clusterversion.SkipAdvice)
 
 // routerConns tracks the open connections from routers, as well as those that recently expired. It
 // is safe for concurrent use.
 type routerConns struct {
 	mu    sync.Mutex
 	conns map[*Session]*routerConn // guarded by mu, including the values
+	// outdated holds the IDs of the routers whose release is too old. It is guarded by mu.
+	outdated map[string]bool
 }
 
 type routerConn struct {
@@ -46,16 +56,35 @@ type routerConn struct {
 	expired  bool   // closed by this node, with no poll from the router since
 }
 
-// add registers a connection and reports whether it is new.
-func (r *routerConns) add(ses *Session, routerID string, revision uint64) bool {
+// add registers a connection and reports whether it is new. It fails if the router is outdated.
+func (r *routerConns) add(ses *Session, routerID string, revision uint64) (isNew bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.outdated[routerID] {
+		return false, ErrOutdatedRouter
+	}
 	if r.conns == nil {
 		r.conns = map[*Session]*routerConn{}
 	}
 	_, known := r.conns[ses]
 	r.conns[ses] = &routerConn{routerID: routerID, name: routerID, revision: revision, initial: revision}
-	return !known
+	return !known, nil
+}
+
+// markOutdated records that a router is outdated, and returns its connections.
+func (r *routerConns) markOutdated(routerID string) (conns []*Session) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.outdated == nil || len(r.outdated) >= maxOutdatedRouters {
+		r.outdated = map[string]bool{}
+	}
+	r.outdated[routerID] = true
+	for ses, c := range r.conns {
+		if c.routerID == routerID {
+			conns = append(conns, ses)
+		}
+	}
+	return conns
 }
 
 func (r *routerConns) remove(ses *Session) {
@@ -93,12 +122,26 @@ func (r *routerConns) behind(revision uint64) (names []string) {
 // IntroduceRouter handles the first request on a connection from a router, and returns the update
 // that brings the router's users up to date. The router applies the update before it sends another
 // request.
-func (a *Access) IntroduceRouter(ses *Session, poll *wire.RouterPoll) wire.UsersUpdate {
+func (a *Access) IntroduceRouter(ses *Session, poll *wire.RouterPoll) (wire.UsersUpdate, error) {
 	users := a.process.Users.Newest()
-	if a.routerConns.add(ses, poll.RouterID, users.Revision) {
+	isNew, err := a.routerConns.add(ses, poll.RouterID, users.Revision)
+	if err != nil {
+		return wire.UsersUpdate{}, err
+	}
+	if isNew {
 		a.process.Background.Go(func() { a.watchRouter(ses) })
 	}
-	return users.For(poll.UsersRevision)
+	return users.For(poll.UsersRevision), nil
+}
+
+// RejectRouter closes the connections of an outdated router, and returns the error with which
+// IntroduceRouter rejects its new ones. An introduction alone does not reveal a router's release; see
+// wire.RouterPoll.Version.
+func (a *Access) RejectRouter(routerID string) error {
+	for _, ses := range a.routerConns.markOutdated(routerID) {
+		a.connections.Disconnect(ses, metrics.ClosedKilled, ErrOutdatedRouter.Error())
+	}
+	return ErrOutdatedRouter
 }
 
 // watchRouter closes a router's connection when the router's copy of the users expires. It then

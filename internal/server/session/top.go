@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -107,9 +106,6 @@ func (ad *Admin) Top(ctx context.Context, user *auth.User) (t wire.Top, err erro
 	case ad.process.Cluster == nil:
 		return t, wire.ErrAdminOp
 	default:
-		if err := ad.process.versionGate().Check("top through a router", clusterversion.V6); err != nil {
-			return t, wire.NewError(wire.Unsupported, err.Error())
-		}
 		body, err := ad.process.Cluster.Admin(ctx, wire.AdminRequest{Op: wire.AdminTop})
 		if err == nil {
 			err = json.Unmarshal(body, &t)

@@ -90,7 +90,6 @@ func (p *Pipeline) enqueue(in *Arrival) bool {
 	if in.serial && (in.streams || canBundle) {
 		c.stream.isEligible = in.streams
 	}
-	c.memory.need = in.Estimate
 	c.skipped = followsFailure && !c.ReadOnly
 	c.attempts.avoidsFollower = p.prefersLeader(in.Request)
 	c.contents.plain = true
@@ -254,10 +253,9 @@ func (p *Pipeline) delegateKeyspace(in *Arrival) {
 
 // NativeRequest describes a request from a native client, which the driver forwards itself.
 type NativeRequest struct {
-	Reply    *request.Reply
-	AtRisk   [][]byte // see Arrival
-	Bytes    int      // size of the request
-	Estimate int      // see Arrival
+	Reply  *request.Reply
+	AtRisk [][]byte // see Arrival
+	Bytes  int      // size of the request
 	// MayBeLarge is set if the reply can contain stored values, and IsRead if the request has no
 	// effect.
 	MayBeLarge, IsRead bool
@@ -279,7 +277,6 @@ func (p *Pipeline) Delegate(now time.Time, in NativeRequest) *Call {
 	if !in.IsRead {
 		c.contents.writes = 1 << command.NoPush
 	}
-	c.memory.need = in.Estimate
 	if in.MayBeLarge {
 		c.allowance = p.newAllowance()
 	}

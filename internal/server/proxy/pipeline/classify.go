@@ -24,9 +24,6 @@ type Arrival struct {
 	// BlocksUntil is when the client's blocking command times out, if the request is an attempt of
 	// one. Otherwise it is the zero Time.
 	BlocksUntil time.Time
-	// Estimate is the number of bytes to reserve for the reply before the first attempt. It is 0
-	// unless the request returns much data, and the nodes do not enforce leases.
-	Estimate int
 
 	route
 	shape  shape

@@ -56,8 +56,6 @@
 //     node returns a stored reply whatever the lease. Such a write repeats its attempt every second
 //     while it waits, and a wait that fails leaves its outcome unknown.
 //
-// Nodes enforce leases from cluster version 6. Before that, the replies to all writes are kept.
-//
 // # Terms
 //
 //   - A call is a request, or a bundle of them, on its way to a node (call.go).

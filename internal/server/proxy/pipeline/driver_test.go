@@ -49,7 +49,6 @@ type settings struct {
 	budget           int64
 	spareBytes       int
 	isOverdrawn      bool
-	hasOldNodes      bool
 	isForbidden      bool
 	knownScripts     []string // digests whose sources the proxy has
 	level            wire.Consistency
@@ -201,7 +200,6 @@ func (d *driver) Unanswered() int             { return len(d.admitted) }
 func (d *driver) ReplyBudget() int64          { return d.budget }
 func (d *driver) SpareBytes() int             { return d.spareBytes }
 func (d *driver) IsOverdrawn() bool           { return d.isOverdrawn }
-func (d *driver) NodesEnforceLeases() bool    { return !d.hasOldNodes }
 func (d *driver) MayRetry(*Call) bool         { return !d.isForbidden }
 func (d *driver) Slots() *ring.Table          { return d.slots }
 func (d *driver) IsMember() bool              { return len(d.leads)+len(d.follows) > 0 }

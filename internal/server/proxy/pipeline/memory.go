@@ -81,7 +81,7 @@ func (c *Call) MayHaveWritten() bool { return c.attempts.isInDoubt && c.mayWrite
 // call that is not read-only, or 0 if there is no limit.
 func (p *Pipeline) leaseOf(c *Call) int {
 	// The coordinator may have no replica in which to look for the reply to an earlier attempt.
-	if !c.needsLease() || (c.ToCoordinator && c.MayHaveWritten()) || !p.env.NodesEnforceLeases() {
+	if !c.needsLease() || (c.ToCoordinator && c.MayHaveWritten()) {
 		return 0
 	}
 	// Other partitions do not wait for a write such as LTRIM, so it must not be rejected (guarantee 5).

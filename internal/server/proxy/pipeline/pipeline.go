@@ -23,8 +23,6 @@ type Environment interface {
 	SpareBytes() int
 	// IsOverdrawn reports whether replies that had to be kept have taken the server beyond its limit.
 	IsOverdrawn() bool
-	// NodesEnforceLeases reports whether the cluster version lets a call that writes carry a lease.
-	NodesEnforceLeases() bool
 	// MayRetry reports whether the call may make another attempt. It may not once the server is shutting
 	// down, or if it is a blocking command for which the user has lost the permission.
 	MayRetry(c *Call) bool

@@ -86,7 +86,6 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 	s.leads = pick(s.random, nil, []int{0}, []int{1, 2})
 	s.maxPipelineBytes = pick[int64](s.random, 500, 1<<20)
 	s.spareBytes = pick(s.random, 0, 1<<20)
-	s.hasOldNodes = s.random.IntN(4) == 0
 	s.onAction = s.perform
 	s.onLocalRead = func(r *testRequest) {
 		s.outcomes[r.number] = new(forward.Result)
@@ -235,7 +234,7 @@ func (s *simulation) transmit(a *attempt) {
 		observed = reply.observed
 	}
 	size := len(result.Reply)
-	mayOverdraw := s.hasOldNodes || c.MayHaveWritten()
+	mayOverdraw := c.MayHaveWritten()
 	switch {
 	case c.MustDiscard(size) && size <= c.Need:
 		s.t.Fatalf("the reply to %s is discarded although memory was reserved for it", describe(a.members[0]))

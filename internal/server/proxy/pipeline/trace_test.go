@@ -209,8 +209,6 @@ func (tr *tracer) set(arg datadriven.CmdArg) {
 		tr.spareBytes = numbers[0]
 	case "overdrawn":
 		tr.isOverdrawn = arg.Vals[0] == "yes"
-	case "old-nodes":
-		tr.hasOldNodes = true
 	case "forbidden":
 		tr.isForbidden = true
 	case "closed":
