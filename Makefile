@@ -55,6 +55,7 @@ INSTALLED  = $(DESTDIR)$(PREFIX)
 MONITORING = $(addprefix packaging/monitoring/,prometheus.yml vegadb-rules.yml grafana-dashboard.json)
 
 # The race detector is slow, so by default it runs only on packages whose goroutines share memory.
+RACE_CORE = ./internal/engine/... ./internal/node/partition ./internal/storage/store ./internal/storage/wal ./internal/script
 RACE ?= ./client ./internal/nodeclient ./internal/engine ./internal/server ./internal/server/session ./internal/server/proxy/... ./internal/server/netloop ./internal/server/console ./internal/server/pubsub ./internal/storage/wal ./internal/cluster/transport \
        ./internal/base/buffers ./internal/base/timerslack ./internal/base/vfs ./internal/node/recorder
 
@@ -140,6 +141,7 @@ $(STATICCHECK)/staticcheck:
 
 .PHONY: lint-go
 lint-go: $(STATICCHECK)/staticcheck ## Run gofmt, go vet and staticcheck on all modules, build tags and platforms.
+## Skips other platforms and a few modules while their files are unchanged, unless LINT=all.
 	scripts/lint-go.sh $<
 
 $(BIOME)/bin/biome:
@@ -196,8 +198,15 @@ test-race: ## Run the most concurrent packages under the race detector.
 	CGO_ENABLED=1 $(call TEST_IN,embedded) -race -tags invariants,integration -run LargeValues
 	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -run 'Writers|Copies|Remaining|Concurren' ./internal/storage/store
 
+# Setting GOMAXPROCS through -exec keeps it from reaching the compiler.
+.PHONY: test-race-core
+test-race-core: ## Run the engine, the partitions, the table, the log and the scripts under the race
+## detector with 16 CPUs, as .ci/run does. Requires a C compiler.
+	CGO_ENABLED=1 $(TEST) -race -exec 'env GOMAXPROCS=16' -tags integration -timeout 30m $(RACE_CORE)
+
 .PHONY: check
-check: lint test-race ## Run lint, test-race, the tests with assertions, the other modules' tests
+check: export LINT = all
+check: lint test-race test-race-core ## Run lint, the race detector, the tests with assertions, the other modules' tests
 ## and 200 simulated clusters, all with fixed seeds, and cross-compile
 ## for macOS and Windows. Run it in addition to test-integration.
 	GOOS=darwin GOARCH=arm64 $(GO) build ./...

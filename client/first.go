@@ -1,7 +1,7 @@
-//go:build !faketime
+//go:build !simulated
 
 package client
 
-// firstAddress is a hook for the deterministic simulator, which is built with the faketime tag. See
+// firstAddress is a hook for the deterministic simulator, which is built with the simulated tag. See
 // first_simulated.go.
 func firstAddress(Observer) func() string { return nil }

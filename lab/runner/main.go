@@ -1,4 +1,4 @@
-//go:build faketime
+//go:build simulated
 
 package main
 
@@ -14,7 +14,7 @@ import (
 )
 
 // This is the real entry point of the runner, which simulates one cluster run and prints it as a
-// story, the diagram and captions that the laboratory's web page displays. The faketime build tag
+// story, the diagram and captions that the laboratory's web page displays. The simulated build tag
 // is set when package seeded builds the program with its deterministic Go runtime, which the
 // simulator (world.Run) requires.
 

@@ -1,4 +1,4 @@
-//go:build faketime
+//go:build simulated
 
 package main
 
@@ -16,7 +16,7 @@ import (
 
 // main simulates one cluster, prints the run's statistics (Figures) as JSON, and exits with status
 // 1 if a guarantee was violated. The sim command starts this binary once for each seed, after
-// building it with the deterministic Go runtime of package seeded, which sets the faketime tag.
+// building it with the deterministic Go runtime of package seeded, which sets the simulated tag.
 func main() {
 	// A run is short and uses little memory, so collect garbage less often.
 	debug.SetGCPercent(400)

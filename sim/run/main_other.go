@@ -1,4 +1,4 @@
-//go:build !faketime
+//go:build !simulated
 
 package main
 
@@ -8,7 +8,7 @@ import (
 )
 
 // main is a placeholder for ordinary builds. The simulator needs the deterministic Go runtime of
-// package seeded, whose builds set the faketime tag and select the real main function in main.go.
+// package seeded, whose builds set the simulated tag and select the real main function in main.go.
 // This version keeps the package compiling without that tag, and explains how to run it.
 func main() {
 	fmt.Fprintln(os.Stderr,

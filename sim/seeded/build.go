@@ -32,8 +32,8 @@ var addition string
 var mapsAddition string
 
 // Build compiles the main package pkg with the seeded runtime and writes the binary to the file
-// out. pkg is an import path or a directory that begins with "./". The build tags faketime and
-// noasm are always set, in addition to tags.
+// out. pkg is an import path or a directory that begins with "./". The build tags faketime,
+// simulated and noasm are always set, in addition to tags.
 //
 // The first build also compiles the standard library, which can take a minute. Later builds use
 // Go's build cache.
@@ -77,9 +77,11 @@ func build(ctx context.Context, env, tags []string, replace map[string]string, a
 	if err != nil {
 		return err
 	}
+	// The tag faketime selects the runtime's fake clock. Our own files use the tag simulated instead, so
+	// that they can be linted without compiling the standard library again.
 	// Set noasm because the assembly implementation of package s2 produces different compressed
 	// output than the pure Go implementation.
-	tags = append([]string{"faketime", "noasm"}, tags...)
+	tags = append([]string{"faketime", "simulated", "noasm"}, tags...)
 	cmd := exec.CommandContext(ctx, filepath.Join(root, "bin", "go"),
 		"build", "-overlay", overlay, "-tags", strings.Join(tags, ","),
 		// These flags override any conflicting flags in GOFLAGS.

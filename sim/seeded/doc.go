@@ -43,7 +43,7 @@
 //
 // A [Machine] is a group of goroutines that can be paused and resumed, or stopped permanently like
 // a process after kill -9. The type is available only in programs compiled by Build, which sets the
-// faketime build tag.
+// simulated build tag.
 //
 // # WebAssembly
 //

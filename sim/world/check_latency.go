@@ -1,4 +1,4 @@
-//go:build faketime
+//go:build simulated
 
 package world
 

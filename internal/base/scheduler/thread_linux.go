@@ -1,4 +1,4 @@
-//go:build linux && !faketime
+//go:build linux && !simulated
 
 package scheduler
 

@@ -1,4 +1,4 @@
-//go:build !faketime
+//go:build !simulated
 
 package raftgroup
 
@@ -6,7 +6,7 @@ import "github.com/prakashpandey/vegadb/internal/cluster/ring"
 
 // These hooks let the deterministic cluster simulator observe a Loop, the event loop that runs a
 // node's Raft groups. The loop calls them for each frame of messages that it sends or receives, and
-// each time it has collected the groups' new log records. The simulator is built with the faketime
+// each time it has collected the groups' new log records. The simulator is built with the simulated
 // tag, which selects the implementations in observer_simulated.go. In normal builds the hooks are
 // empty, and the compiler removes the calls.
 

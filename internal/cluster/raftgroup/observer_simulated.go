@@ -1,4 +1,4 @@
-//go:build faketime
+//go:build simulated
 
 package raftgroup
 
@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// The deterministic cluster simulator is built with the faketime tag and runs all nodes in one
+// The deterministic cluster simulator is built with the simulated tag and runs all nodes in one
 // process. This file lets it watch each node's Loop, the event loop that runs the node's Raft
 // groups. The loop calls the observe functions below, which are empty in normal builds (see
 // observer.go).

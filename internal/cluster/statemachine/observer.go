@@ -1,4 +1,4 @@
-//go:build !faketime
+//go:build !simulated
 
 package statemachine
 
@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Simulation tests are built with the faketime tag, and inspect every log entry that a replica
+// Simulation tests are built with the simulated tag, and inspect every log entry that a replica
 // applies through the hooks in observer_simulated.go. This file replaces those hooks in all other
 // builds, so that production code does not pay for them.
 

@@ -1,4 +1,4 @@
-//go:build faketime
+//go:build simulated
 
 package statemachine
 
@@ -9,7 +9,7 @@ import (
 )
 
 // Observer lets a simulation test (see sim/world), which runs a whole cluster in one process under
-// the faketime build tag, inspect every log entry that any replica applies. Other builds use the
+// the simulated build tag, inspect every log entry that any replica applies. Other builds use the
 // stubs in observer.go.
 type Observer interface {
 	// Applies is called before the replica g applies an entry to its key-value table t. sink is the
