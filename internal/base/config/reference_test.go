@@ -51,7 +51,7 @@ one. Changes persist across restarts.
 
 Settings, users, passwords, secrets and certificates can be saved with LF or CRLF line endings, in
 UTF-8 with or without a byte order mark, or in UTF-16 with one. Environment variables are not
-converted, so create a Secret's value with 'printf' instead of 'echo'.
+converted, so create the value of a Secret with 'printf' instead of 'echo'.
 
 The server also accepts [Redis flags and a redis.conf file](replace-redis.md), which take precedence
 over environment variables.
