@@ -37,21 +37,3 @@ func ReplaceFile(fs FS, path, text string) error {
 	}
 	return nil
 }
-
-// ReplaceOSFile is like ReplaceFile, for files outside a data directory. It sets the file's
-// permissions and uses a unique temporary name, so several processes may call it concurrently.
-func ReplaceOSFile(path string, content []byte, mode os.FileMode) error {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close())
-	if err == nil {
-		err = rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return syncDir(filepath.Dir(path))
-}
