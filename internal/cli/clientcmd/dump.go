@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/recovery/metadata"
@@ -41,15 +43,16 @@ func (a *app) dumpCommand() *cobra.Command {
 		Use:   "dump FILE",
 		Short: "Export entries to a JSON, CSV or RDB file",
 		Long: `Write all entries, or only those with a given prefix, to FILE. Use - for standard output.
-A dump covers all databases, unless -n selects one.
+FILE may be a link, a pipe or a device. A dump covers all databases, unless -n selects one.
 
 The format is determined by the file name or by --format. JSONL has one object per line, with
 the key, value, version and expiry, and JSON has the same objects in an array. RDB is the snapshot
 format that Redis and Valkey load. If the name ends in .gz or .zst, the file is compressed.
 
 CSV and TSV have one row per hash. The first column holds the key without the prefix. A cell that
-a spreadsheet would take for a formula begins with an apostrophe. If a table cannot carry
-something, such as a TTL, binary data or another type, the dump fails unless you add --allow-loss.
+a spreadsheet would take for a formula begins with an apostrophe, which load removes. If a table
+cannot carry something, such as a TTL, binary data or another type, the dump fails unless you add
+--allow-loss.
 
 A complete RDB file also includes function libraries and search indexes, although only VegaDB
 loads the indexes. Other dumps omit both, and the command lists what it skipped.
@@ -117,17 +120,28 @@ const dumpAttempts = 5
 // dump writes the selected entries to the named file, or to standard output if name is "-".
 func (a *app) dump(ctx context.Context, name string, f loader.Format, flags dumpFlags) error {
 	for attempt := 1; ; attempt++ {
-		err := a.dumpOnce(ctx, name, f, flags)
-		// Standard output cannot be rewound, so a second attempt would repeat entries.
-		if !errors.Is(err, backup.ErrInterrupted) || name == "-" || attempt == dumpAttempts {
+		var file *vfs.Output // nil for standard output
+		if name != "-" {
+			var err error
+			if file, err = vfs.CreateOutput(name, 0o600); err != nil {
+				return err
+			}
+		}
+		err := a.dumpOnce(ctx, name, file, f, flags)
+		if err == nil || file == nil {
+			return err
+		}
+		_ = file.Abort() // fails if a failed Commit has already discarded the file
+		// A pipe cannot be rewound, so a second attempt would repeat entries.
+		if !errors.Is(err, backup.ErrInterrupted) || file.Target == "" || attempt == dumpAttempts {
 			return err
 		}
 		a.informf("a leader has changed, so the dump starts over")
 	}
 }
 
-// dumpOnce makes one attempt at a dump. On failure, the partial file is discarded.
-func (a *app) dumpOnce(ctx context.Context, name string, f loader.Format, flags dumpFlags) error {
+// dumpOnce makes one attempt at a dump, and commits the file if it succeeds.
+func (a *app) dumpOnce(ctx context.Context, name string, file *vfs.Output, f loader.Format, flags dumpFlags) error {
 	db, err := a.db(ctx)
 	if err != nil {
 		return err
@@ -150,12 +164,15 @@ func (a *app) dumpOnce(ctx context.Context, name string, f loader.Format, flags 
 		KeyColumn: flags.keyColumn, Prefix: flags.prefix, Database: max(flags.database, 0),
 		OnLoss: losses.handler(flags.allowLoss),
 	}
-	var out *loader.Output
-	if name == "-" {
-		out, err = loader.NewOutput(a.Out, name, f, table)
-	} else {
-		out, err = loader.Create(name, f, table)
+	w := a.Out
+	if file != nil {
+		w = file
 	}
+	if file != nil && file.Target != "" {
+		table.SpoolDir = filepath.Dir(file.Target)
+		table.MarkUnicode = true
+	}
+	out, err := loader.NewOutput(w, name, f, table)
 	if err != nil {
 		return err
 	}
@@ -170,7 +187,11 @@ func (a *app) dumpOnce(ctx context.Context, name string, f loader.Format, flags 
 	if err != nil {
 		return errors.Join(err, out.Abort())
 	}
-	if err := out.Commit(); err != nil {
+	err = out.Commit()
+	if err == nil && file != nil {
+		err = file.Commit()
+	}
+	if err != nil {
 		return fmt.Errorf("finish %s: %w", name, err)
 	}
 	if file := out.Snapshot(); file != nil {
@@ -191,7 +212,9 @@ func (a *app) dumpOnce(ctx context.Context, name string, f loader.Format, flags 
 	if out.Table != nil {
 		n = out.Table.Rows
 		fields["incomplete"] = losses.keys
-		a.noteTable(out.Table, &losses)
+	}
+	if losses.keys > 0 {
+		a.notef("left out all or part of %s, such as %v", countOf(losses.keys, "key"), losses.first)
 	}
 	fields["dumped"] = n
 	return a.printSummary(fields, n, a.since(begin), fmt.Sprintf("dumped %s to %s", countOf(n, "entry"), name), "")
@@ -213,17 +236,6 @@ func (l *tableLosses) handler(isAllowed bool) func(error) error {
 		l.keys++
 		l.first = cmp.Or(l.first, err)
 		return nil
-	}
-}
-
-// noteTable says how a table differs from the data.
-func (a *app) noteTable(table *loader.TableWriter, losses *tableLosses) {
-	if losses.keys > 0 {
-		a.notef("left out all or part of %s, such as %v", countOf(losses.keys, "key"), losses.first)
-	}
-	if table.Escaped > 0 {
-		a.notef("escaped %s that a spreadsheet would take for a formula; load reverses this with "+
-			"--unescape-formulas", countOf(table.Escaped, "cell"))
 	}
 }
 
@@ -334,7 +346,8 @@ func (a *app) printSummary(fields map[string]any, n int64, took time.Duration, h
 		fields["per_s"] = perSecond
 		// Keep the summary out of a dump that is being written to standard output.
 		w := a.Out
-		if fields["file"] == "-" && fields["dumped"] != nil {
+		isOutput := fields["file"] == "-" || fields["file"] == "/dev/stdout"
+		if isOutput && fields["dumped"] != nil {
 			w = a.Err
 		}
 		writeJSON(w, fields)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -333,11 +334,12 @@ var deniedOperation = regexp.MustCompile(`(may not run |to run the )'native\.\w+
 // error should stop a script that the shell is running.
 func (a *app) report(err error) int {
 	var silent *silentError
+	var file *os.PathError
 	switch {
 	case errors.As(err, &silent):
 		return silent.code
-	case syserr.Is(err, syserr.BrokenPipe) && !errors.As(err, new(*net.OpError)):
-		// A broken pipe to the server is a real failure, and is reported below.
+	case syserr.Is(err, syserr.BrokenPipe) && errors.As(err, &file) && file.Path == os.Stdout.Name():
+		// A broken pipe to the server or to a named file is a real failure, and is reported below.
 		return exitOK // the reader closed our output, as in "scan | head"
 	}
 	e := a.explain(err)

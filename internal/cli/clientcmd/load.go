@@ -134,14 +134,28 @@ func (j *loadJob) run(ctx context.Context) (err error) {
 	if err := j.flags.checkFormat(j.in.Format); err != nil {
 		return err
 	}
-	// A table in another encoding may begin with thousands of rows of plain ASCII.
-	if j.size > 0 && j.in.Format.IsTable() {
-		if err := loader.CheckText(io.NewSectionReader(file, 0, j.size), options); err != nil {
+	// Only a later record can show that the first ones belong to database 0, so -n needs two passes.
+	mayMixDatabases := options.Database != 0 && j.in.Format.IsJSON()
+	if mayMixDatabases && j.size == 0 {
+		file, err = os.CreateTemp("", "vega-load-*.tmp")
+		if err == nil {
+			defer os.Remove(file.Name())
+			defer file.Close()
+			j.size, err = io.Copy(file, j.in.Text())
+		}
+		if err != nil {
+			return fmt.Errorf("copy %s to a temporary file, to check its databases: %w", j.name, err)
+		}
+		options.Encoding = nil
+		options.Format = j.in.Format
+		j.in, err = loader.NewInput(io.NewSectionReader(file, 0, j.size), options)
+		if err != nil {
 			return err
 		}
 	}
-	if j.size > 0 && options.Database != 0 && (j.in.Format == loader.JSON || j.in.Format == loader.JSONL) {
-		if err := loader.CheckDatabases(io.NewSectionReader(file, 0, j.size), options); err != nil {
+	// Likewise, only a later row may reveal that a table's encoding or header is wrong.
+	if j.size > 0 && (mayMixDatabases || j.in.Format.IsTable()) {
+		if err := loader.Check(io.NewSectionReader(file, 0, j.size), options); err != nil {
 			return err
 		}
 	}
@@ -239,7 +253,7 @@ func (j *loadJob) transfer(ctx context.Context, db *client.Client) (err error) {
 	if err == nil && isFruitless && j.skip == 0 {
 		err = fmt.Errorf("%s: %w", j.name, errNothingStored)
 	}
-	return errors.Join(err, j.loadSummary(j.name, j.in.Format, j.flags.dryRun, p, j.since(begin)))
+	return errors.Join(err, j.summarize(j.since(begin)))
 }
 
 func (j *loadJob) loadRecords(ctx context.Context, db *client.Client, line *statusLine) error {
@@ -248,6 +262,7 @@ func (j *loadJob) loadRecords(ctx context.Context, db *client.Client, line *stat
 	o.Name = j.name
 	o.Skip = j.skip
 	o.Now = j.Now
+	o.CountRepeats = !l.ifAbsent && (j.in.Format.IsTable() || j.in.Format.IsJSON())
 	o.OnBad = j.badLineReporter(line, j.name)
 	switch {
 	case l.dryRun:
@@ -266,7 +281,7 @@ func (j *loadJob) loadRecords(ctx context.Context, db *client.Client, line *stat
 	default:
 		o.Store = loader.StoreIn(db, l.ifAbsent)
 		// Only JSON can have both an expiry and several records for one key.
-		o.DeleteExpired = !l.ifAbsent && (j.in.Format == loader.JSON || j.in.Format == loader.JSONL)
+		o.DeleteExpired = !l.ifAbsent && j.in.Format.IsJSON()
 	}
 	return loader.Load(ctx, j.in, o, &j.progress)
 }

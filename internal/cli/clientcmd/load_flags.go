@@ -41,7 +41,8 @@ stored as a string, unless the field value_type is hash, list, set, zset or json
 
   {"key":"user:1","value_type":"hash","value":{"name":"Ada"},"ttl_ms":60000}
 
-The header of a table is its first row that contains the key column. Empty cells are left out.
+The header of a table is its first row that contains the key column. Only titles, which have fewer
+cells, may precede it. Empty cells are left out, and so are the spaces around an unquoted key.
 
 If a key has several records, the last one wins. Records that name no database go to the one
 that -n selects. If the load fails partway, the error message includes the --skip value with
@@ -77,8 +78,12 @@ which you can resume it, using the same files.`,
 		"store the column or field `NAME` as a string; . means the whole JSON record")
 	f.StringVar(&l.encoding, "encoding", "",
 		"read text that has no byte order mark in encoding `NAME`, such as windows-1252 (default UTF-8)")
-	f.BoolVar(&l.reader.UnescapeFormulas, "unescape-formulas", false,
-		"remove the apostrophes that dump puts before cells that look like formulas")
+	f.BoolVar(&l.reader.AllowShortRows, "allow-short-rows", false,
+		"accept short rows that look like parts of a broken or truncated row")
+	f.BoolVar(&l.reader.TrustRows, "trust-rows", false,
+		"accept rows that look like a second header, or like several rows between stray quotes")
+	f.Bool("unescape-formulas", false, "")
+	_ = f.MarkHidden("unescape-formulas") // load always does this, but scripts may still ask for it
 	f.BoolVar(&l.reader.EmptyValues, "empty-values", false, "with the lines format, store empty values "+
 		"instead of line numbers")
 	f.StringVar(&l.load.Prefix, "prefix", "", "prepend `PREFIX` to every key")
@@ -137,15 +142,15 @@ func (l *loadFlags) checkFormat(f loader.Format) error {
 	var unused string
 	switch f {
 	case loader.JSON, loader.JSONL:
-		unused = "empty-values unescape-formulas"
+		unused = "empty-values allow-short-rows trust-rows"
 	case loader.CSV, loader.TSV:
 		unused = "empty-values"
 	case loader.Lines:
-		unused = "key-column value-column unescape-formulas merge"
+		unused = "key-column value-column allow-short-rows trust-rows merge"
 	case loader.RDB, loader.Valkey:
-		unused = "key-column value-column unescape-formulas merge empty-values encoding"
+		unused = "key-column value-column allow-short-rows trust-rows merge empty-values encoding"
 	case loader.RESP:
-		unused = "key-column value-column unescape-formulas merge empty-values encoding " +
+		unused = "key-column value-column allow-short-rows trust-rows merge empty-values encoding " +
 			"prefix ttl if-absent dry-run concurrency batch"
 	}
 	return rejectFlags(l.set, f, strings.Fields(unused)...)

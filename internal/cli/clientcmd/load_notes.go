@@ -20,32 +20,48 @@ import (
 
 // This file holds what the load command tells the user, apart from errors.
 
-func (a *app) loadSummary(name string, f loader.Format, dryRun bool, p *loader.Progress, took time.Duration) error {
+// summarize prints the result of loading the file.
+func (j *loadJob) summarize(took time.Duration) error {
+	p := &j.progress
 	n := p.Loaded.Load()
 	fields := map[string]any{
-		"file":    name,
-		"format":  f,
-		"loaded":  n,
-		"skipped": p.Bad.Load(),
-		"empty":   p.Empty.Load(),
-		"expired": p.Expired.Load(),
-		"present": p.Present.Load(),
-		"unknown": p.Unknown.Load(),
-		"bytes":   p.Bytes.Load(),
+		"file":     j.name,
+		"format":   j.in.Format,
+		"loaded":   n,
+		"skipped":  p.Bad.Load(),
+		"empty":    p.Empty.Load(),
+		"expired":  p.Expired.Load(),
+		"present":  p.Present.Load(),
+		"repeated": p.Repeated.Load(),
+		"unknown":  p.Unknown.Load(),
+		"bytes":    p.Bytes.Load(),
 	}
 	head := fmt.Sprintf("loaded %s (%s)", countOf(n, "record"), status.ByteSize(p.Bytes.Load()))
 	bad := "%s invalid"
 	switch {
-	case f == loader.RESP:
+	case j.in.Format == loader.RESP:
 		head = "ran " + countOf(n, "command")
 		bad = "%s failed"
-	case dryRun:
+	case j.flags.dryRun:
 		head = "stored nothing, but read " + countOf(n, "record")
 		fields["loaded"] = 0
 		fields["read"] = n
 	}
-	return a.printSummary(fields, n, took, name+": "+head,
-		countClause(p.Bad.Load(), bad)+countClause(p.Empty.Load(), "%s left out: no value")+
+	header := ""
+	if table, ok := j.in.Reader.(*loader.TableReader); ok && table.HeaderLine > 0 {
+		fields["header_line"] = table.HeaderLine
+		header = fmt.Sprintf("; the header is line %d", table.HeaderLine)
+		if table.Columns[0] == "" {
+			header += "; the first column was left out, because it has no name"
+		}
+	}
+	repeated := "%s overwrote an earlier record with the same key"
+	if n > loader.MaxRememberedKeys {
+		repeated = "at least " + repeated
+	}
+	return j.printSummary(fields, n, took, j.name+": "+head,
+		header+countClause(p.Repeated.Load(), repeated)+
+			countClause(p.Bad.Load(), bad)+countClause(p.Empty.Load(), "%s left out: no value")+
 			countClause(p.Expired.Load(), "%s left out: expired")+
 			countClause(p.Present.Load(), "%s left out: the keys exist")+
 			countClause(p.Unknown.Load(), "%s more with an unknown outcome"))

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -134,6 +135,12 @@ func (m modelRecord) commands() (text []byte) {
 	return text
 }
 
+// load removes an apostrophe from a cell that matches formulaCell but not negativeCell.
+var (
+	formulaCell  = regexp.MustCompile(`^'[' ]*[-=\t\r\n]`)
+	negativeCell = regexp.MustCompile(`^[' ]+-\d+([.,]\d+)?$`)
+)
+
 // renderFile writes records in the given form, with a random layout, encoding and compression.
 func renderFile(t *testing.T, r *rand.Rand, form string, records []modelRecord) string {
 	ending := []string{"\n", "\r\n", "\r"}[r.IntN(3)]
@@ -148,13 +155,20 @@ func renderFile(t *testing.T, r *rand.Rand, form string, records []modelRecord) 
 			lines = append(lines, string(m.commands()))
 		case "csv", "merge":
 			if i == 0 {
-				lines = []string{"Catalog", "", strings.Join([]string{"a", "KEY", "B", "@c"}, separator)}
+				lines = []string{"Catalog", "", strings.Join([]string{"a", `"KEY"`, "B", "@c"}, separator)}
 			}
 			cells := []string{m.fields["a"], m.key, m.fields["B"], m.fields["@c"]}
 			for j, cell := range cells {
-				if strings.ContainsAny(cell, separator+"\"\r\n") {
-					cells[j] = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`
+				if formulaCell.MatchString(cell) && !negativeCell.MatchString(cell) {
+					cell = "'" + cell
 				}
+				switch {
+				case strings.ContainsAny(cell, separator+"\"\r\n"):
+					cell = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`
+				case j == 1:
+					cell += strings.Repeat(" ", r.IntN(3))
+				}
+				cells[j] = cell
 			}
 			lines = append(lines, strings.Join(cells, separator), strings.Repeat(separator, r.IntN(4)))
 		default:
@@ -260,12 +274,10 @@ func TestLoadAndDump_MatchAModel(t *testing.T) {
 		loadAndCompare(append(args, writeTempFile(t, dir, "input", renderFile(t, r, form, records)))...)
 
 		name := []string{"d.jsonl", "d.json.gz", "d.rdb.zst"}[r.IntN(3)]
-		args = nil
 		if form == "csv" || form == "merge" {
 			name = []string{"d.csv", "d.tsv.gz"}[r.IntN(2)]
-			args = []string{"--unescape-formulas"}
 		}
 		mustRun("dump", filepath.Join(dir, name))
-		loadAndCompare(append(args, filepath.Join(dir, name))...)
+		loadAndCompare(filepath.Join(dir, name))
 	})
 }

@@ -24,7 +24,7 @@ func TestTables_MoveACatalogInAndOut(t *testing.T) {
 	w.stdin = "sku,price\n007,-1.50\n"
 	run("load", "--merge").want(t, exitOK, "", "~loaded 1 record")
 	const table = "sku,name,price\n007,'=Mug,-1.50\n"
-	run("dump").want(t, exitOK, table, "~escaped 1 cell")
+	run("dump").want(t, exitOK, table, "~dumped 1 entry")
 
 	for command, loss := range map[string]string{
 		"expire p:007 100": "its TTL", "set p:007s x": "its type", "hset p:007 f \xff": "the binary data",
@@ -47,7 +47,7 @@ func TestLoad_KeepsRecordsInTheirDatabase(t *testing.T) {
 	w.run(t, "-n", "2", "load", "-").want(t, exitError, "", "~belongs to database 1")
 	w.stdin = jsonLine("plain", "v") + `{"db":2,"key":"k","value":"v"}`
 	w.run(t, "-n", "2", "load", "-").want(t, exitError, "", "~would merge two databases")
-	w.run(t, "-n", "2", "dump", "-").want(t, exitOK, `~plain"`, "~dumped 1 entry")
+	w.run(t, "-n", "2", "dump", "-").want(t, exitOK, "", "~dumped 0 entries")
 	w.run(t, "-n", "99", "dump", "-").want(t, exitError, "", "~out of range")
 	w.run(t, "-n", "0", "dump", "-").want(t, exitOK, "", "~dumped 0 entries")
 
@@ -60,6 +60,14 @@ func TestLoad_KeepsRecordsInTheirDatabase(t *testing.T) {
 	w.run(t, "-n", "3", "dump", "-").want(t, exitOK, "", "~dumped 0 entries")
 }
 
+func TestLoad_ReportsTheHeaderAndOverwrittenRows(t *testing.T) {
+	w := serve(t)
+	w.stdin = "Prices\n\n,key,price\n0,a,1\n1,a,2\n2,b,3\n3,a,4\n"
+	w.run(t, "load", "-", "--format", "csv").want(t, exitOK, "",
+		"~the header is line 3; the first column was left out, because it has no name; 2 overwrote an earlier record")
+	w.run(t, "hgetall", "a").want(t, exitOK, "price\n4\n", "")
+}
+
 func TestTables_KeepTheSpellingOfTheKeyColumn(t *testing.T) {
 	w := serve(t)
 	run := func(command string, args ...string) result {
@@ -68,7 +76,7 @@ func TestTables_KeepTheSpellingOfTheKeyColumn(t *testing.T) {
 	for _, key := range []string{"007", "'=7", `"7"", é"`} {
 		w.run(t, "flushall")
 		w.stdin = "SKU,Name\n" + key + ",Mug\n"
-		run("load", "--unescape-formulas").want(t, exitOK, "", "~loaded 1 record")
+		run("load").want(t, exitOK, "", "~loaded 1 record")
 		run("dump").want(t, exitOK, w.stdin, "~dumped 1 entry")
 	}
 	// The keys keep a column of their own if a hash lacks the field, or has both spellings.

@@ -160,10 +160,11 @@ func wantImportError(t *testing.T, file, want string) {
 }
 
 // A broken pipe on standard output is normal, as in "vega-client scan | head". On a socket, it
-// means that the server is gone.
+// means that the server is gone, and on a named pipe that a dump is incomplete.
 func TestReport_IgnoresABrokenPipeOnlyForTheOutput(t *testing.T) {
 	for want, err := range map[int]error{
 		exitOK:          &os.PathError{Op: "write", Path: "/dev/stdout", Err: syscall.EPIPE},
+		exitError:       &os.PathError{Op: "write", Path: "named-pipe", Err: syscall.EPIPE},
 		exitUnreachable: &net.OpError{Op: "write", Net: "tcp", Err: syscall.EPIPE},
 	} {
 		a := &app{session: &session{Env: testEnv{}.newEnv(io.Discard, io.Discard, nil)}}

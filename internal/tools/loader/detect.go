@@ -45,7 +45,7 @@ func detect(o Options, head []byte) (Format, error) {
 	case bytes.IndexByte(head, 0) >= 0:
 		return Auto, errors.New("the file contains binary data in an unknown format: unpack an archive, " +
 			"save a spreadsheet as CSV, or add --encoding utf-16le for UTF-16 without a byte order mark")
-	case byName.IsTable(), byName == JSON, byName == JSONL:
+	case byName.IsTable(), byName.IsJSON():
 		return byName, nil
 	case len(start) == 0, start[0] == '{':
 		return JSONL, nil

@@ -20,6 +20,8 @@
 //
 //   - Reading a dump reproduces the original keys, values and expiration times exactly. A table
 //     cannot carry everything, so its writer reports each key that it would change.
+//   - No row of a table is dropped, joined or shifted on a guess. A row that looks like part of a row,
+//     like several rows or like another header is an error, unless an option accepts it.
 //   - The records of one key are applied in file order.
 //   - Every byte of a file is read. If a snapshot is followed by other data, reading ends with an
 //     error.

@@ -31,6 +31,9 @@ const (
 // IsTable reports whether f is CSV or TSV.
 func (f Format) IsTable() bool { return f == CSV || f == TSV }
 
+// IsJSON reports whether f is JSON or JSONL.
+func (f Format) IsJSON() bool { return f == JSON || f == JSONL }
+
 // ParseFormat returns the format with the name or extension s.
 func ParseFormat(s string) (Format, error) {
 	switch f := Format(strings.ToLower(s)); f {

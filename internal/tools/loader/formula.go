@@ -19,8 +19,8 @@ func needsEscape(cell string) bool {
 
 // unescapeFormula removes the apostrophe that a dump has added to cell, if any.
 func unescapeFormula(cell string) string {
-	if needsEscape(cell) {
-		return strings.TrimPrefix(cell, "'")
+	if rest, found := strings.CutPrefix(cell, "'"); found && needsEscape(rest) {
+		return rest
 	}
 	return cell
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -51,16 +52,25 @@ type jsonRecord struct {
 	valueType, expireAt, ttl json.RawMessage
 	version                  json.RawMessage
 	// These members come from the exports of other tools.
-	exportType, exportTTL, db json.RawMessage
+	exportType, exportTTL, db, size json.RawMessage
+	isBase64                        bool // the member "value" is in base64
 }
 
+// encodingField matches the members that reveal an encoded value, unless their own value matches
+// plainEncoding. The exports of Consul (flags) and etcd (mod_revision) are always in base64.
+var (
+	encodingField = regexp.MustCompile(`base64|encod|^(flags|(mod|create)_revision)$`)
+	plainEncoding = regexp.MustCompile(`(?i)^(false|"(|none|plain|text|utf-?8|string|raw|embstr|int)")$`)
+)
+
 // describe picks out the members that say how to store the value. The short names that other tools
-// use are also common in an application's own records, so they count only beside a member "value".
+// use are also common in an application's own records, so they do not count if the user has named
+// the value's member.
 func (f jsonFields) describe(o *Options) (rec jsonRecord, err error) {
 	if o.ValueColumn == "." { // the whole object is data
 		return rec, nil
 	}
-	mayBeExport := o.ValueColumn == "" || strings.EqualFold(o.ValueColumn, "value")
+	hasPlainValue := o.ValueColumn == "" || strings.EqualFold(o.ValueColumn, "value")
 	for name, value := range f {
 		if isNull(value) || name == o.KeyColumn || name == o.ValueColumn {
 			continue
@@ -74,9 +84,11 @@ func (f jsonFields) describe(o *Options) (rec jsonRecord, err error) {
 			rec.expireAt = value
 		case lower == "ttl_ms":
 			rec.ttl = value
-		case !mayBeExport:
-		case lower == "value_base64":
+		case lower == "value_base64" && hasPlainValue:
 			rec.valueBase64 = value
+		case lower == "base64" && hasPlainValue && string(value) == "true": // Workers KV
+			rec.isBase64 = true
+		case o.ValueColumn != "":
 		case lower == "version":
 			rec.version = value
 		case lower == "type":
@@ -85,7 +97,11 @@ func (f jsonFields) describe(o *Options) (rec jsonRecord, err error) {
 			rec.exportTTL = value
 		case lower == "db":
 			rec.db = value
-		case o.ValueColumn != "":
+		case lower == "size":
+			rec.size = value
+		case encodingField.MatchString(lower) && !plainEncoding.Match(value):
+			return rec, fmt.Errorf("the field %q suggests that the value is encoded: decode it or put it in "+
+				"value_base64, or store it as it is with --value-column value", name)
 		case lower == "database":
 			return rec, fmt.Errorf("the field %q looks like a database: call it db, or ignore it with "+
 				"--value-column value", name)
@@ -125,12 +141,11 @@ func (f jsonFields) fill(r *Record, text []byte, o *Options) error {
 		r.Value = jsonBytes(text)
 		return nil
 	}
-	return rec.fillValue(r, column, f.find(column), o.ValueColumn != "")
+	return rec.fillValue(r, column, f.find(column))
 }
 
-// fillValue decodes the value according to its type. If lenient is set, an unknown "type" is the
-// application's own data.
-func (rec *jsonRecord) fillValue(r *Record, column string, value json.RawMessage, lenient bool) (err error) {
+// fillValue decodes the value according to its type.
+func (rec *jsonRecord) fillValue(r *Record, column string, value json.RawMessage) (err error) {
 	kind := typeNamed(rec.valueType)
 	if rec.valueType == nil {
 		kind = typeNamed(rec.exportType)
@@ -141,8 +156,6 @@ func (rec *jsonRecord) fillValue(r *Record, column string, value json.RawMessage
 		case kind == jsonType && !isNull(value) && value[0] == '"':
 			value = jsonBytes(value) // RIOT writes a document as a string
 		case kind == "" || kind == "string" || kind == jsonType || collectionParsers[kind] != nil:
-		case lenient:
-			kind = ""
 		default:
 			return fmt.Errorf("cannot load the type %.32s: if it is not a Redis type, ignore it with "+
 				"--value-column value", rec.exportType)
@@ -151,8 +164,16 @@ func (rec *jsonRecord) fillValue(r *Record, column string, value json.RawMessage
 	r.Typed = kind != "" && kind != "string"
 	if r.Typed && value != nil && rec.valueBase64 == nil {
 		r.Value, err = typedPayload(kind, value)
-	} else {
-		r.Value, err = textOrBase64("value", column, value, rec.valueBase64)
+		return err
+	}
+	r.Value, err = textOrBase64("value", column, value, rec.valueBase64)
+	// redis-dump --base64 ends each string with a line break, but keeps the size of the original.
+	isResized := rec.size != nil && rec.exportTTL != nil && bytes.HasSuffix(r.Value, []byte("\n")) &&
+		string(rec.size) != strconv.Itoa(utf8.RuneCount(r.Value)) && string(rec.size) != strconv.Itoa(len(r.Value))
+	if err == nil && (rec.isBase64 || isResized) {
+		if r.Value, err = base64.StdEncoding.AppendDecode(nil, r.Value); err != nil {
+			return fmt.Errorf(`the field "base64" or "size" says that the value is in base64: %w`, err)
+		}
 	}
 	return err
 }

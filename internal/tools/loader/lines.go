@@ -3,25 +3,16 @@ package loader
 import (
 	"bufio"
 	"bytes"
-	"errors"
-	"fmt"
 	"io"
 	"strconv"
 	"unicode/utf8"
 )
-
-// ErrNotText is wrapped in the error for a table or a list of keys that is not valid Unicode text.
-// The whole file is then in another encoding, so reading does not continue.
-var ErrNotText = errors.New("not valid Unicode text")
 
 // lineReader splits text into lines that end with LF, CR LF or CR, and enforces a maximum length.
 type lineReader struct {
 	r    *bufio.Reader
 	name string
 	max  int
-	// converted is set if the text came from another encoding, whose decoder has replaced invalid
-	// input with U+FFFD.
-	converted bool
 
 	line   int64  // number of lines returned so far
 	ending string // line ending of the last line, or "" at the end of the input
@@ -37,9 +28,8 @@ func (l *lineReader) next() ([]byte, error) {
 	if len(l.text) > l.max {
 		return nil, &LineError{File: l.name, Line: l.line, Err: tooLong(l.max)}
 	}
-	if !isText(l.text) || (l.converted && bytes.Contains(l.text, []byte("\uFFFD"))) {
-		return nil, fmt.Errorf("line %d is %w: %.60q; save the file as UTF-8, or name its encoding, "+
-			"as in --encoding windows-1252 or utf-16le", l.line, ErrNotText, l.text)
+	if !isText(l.text) {
+		return nil, notText(l.line)
 	}
 	return l.text, nil
 }

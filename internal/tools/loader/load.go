@@ -36,6 +36,8 @@ type LoadOptions struct {
 	// DeleteExpired makes a record that has already expired delete its key, as if it had been stored
 	// in time. Otherwise, such a record is ignored, and an earlier record of its key would remain.
 	DeleteExpired bool
+	// CountRepeats enables Progress.Repeated.
+	CountRepeats bool
 
 	// OnBad, if not nil, is called with the error for each invalid line or rejected record that is
 	// skipped. Calls are serialized.
@@ -56,6 +58,10 @@ type LoadOptions struct {
 // batchBytes is the size of keys and values at which a batch is sent, even if it has fewer than
 // BatchSize records.
 const batchBytes = 1 << 20
+
+// MaxRememberedKeys limits the memory that Progress.Repeated needs. It is twice the number of rows
+// that a spreadsheet can have.
+const MaxRememberedKeys = 1 << 21
 
 // ErrPresent is passed to fail by a Store that skipped a record because its key already exists. It
 // does not stop the load.
@@ -186,6 +192,7 @@ func (l *load) read(in Reader) error {
 	var r Record
 	n := int64(0) // number of records read
 	defer func() { l.p.advance(n) }()
+	seen := map[uint64]struct{}{} // the hashes of the keys
 	for !l.p.isIncomplete.Load() && l.failed.Err() == nil {
 		switch err := in.Read(&r); {
 		case err == nil:
@@ -206,7 +213,13 @@ func (l *load) read(in Reader) error {
 		if n <= l.o.Skip || !l.normalizeExpiry(&r) {
 			continue
 		}
-		lane := &l.lanes[uint32(xxh3.Hash(r.Key))%uint32(len(l.lanes))]
+		hash := xxh3.Hash(r.Key)
+		if _, found := seen[hash]; found {
+			l.p.Repeated.Add(1)
+		} else if l.o.CountRepeats && len(seen) < MaxRememberedKeys {
+			seen[hash] = struct{}{}
+		}
+		lane := &l.lanes[uint32(hash)%uint32(len(l.lanes))]
 		b := lane.filling
 		if b.records == nil { // growing a batch step by step would allocate several times its size
 			b.records = make([]Record, 0, min(l.o.BatchSize, 1024))

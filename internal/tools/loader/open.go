@@ -11,11 +11,8 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/base/textfile"
 )
 
 // bufferBytes is the size of the buffers through which files are read and written.
@@ -71,9 +68,7 @@ func (in *Input) open(src io.Reader) error {
 	head, _ := plain.Peek(headBytes) // the next read repeats any error
 	isBinary := isSnapshot(head) || commandsHead.Match(head) || in.o.Format == RDB || in.o.Format == Valkey
 	if !isBinary {
-		// A byte order mark for UTF-16 is not valid UTF-8.
-		in.lines.converted = in.o.Encoding != nil || (len(head) > 0 && head[0] >= 0xFE)
-		plain = newBuffer(in.decode(plain))
+		plain = newBuffer(decode(plain, head, in.o.Encoding))
 		head, _ = plain.Peek(headBytes)
 	}
 	in.lines.r = plain
@@ -94,53 +89,23 @@ func (in *Input) open(src io.Reader) error {
 	return err
 }
 
-// decode returns the text in r. A byte order mark takes precedence over a named encoding.
-func (in *Input) decode(r io.Reader) io.Reader {
-	if in.o.Encoding == nil {
-		return textfile.NewReader(r)
-	}
-	return transform.NewReader(r, unicode.BOMOverride(in.o.Encoding.NewDecoder()))
-}
+// Text returns the rest of the input, decompressed and in UTF-8.
+func (in *Input) Text() io.Reader { return in.lines.r }
 
-// CheckText reads a table or a list of keys, and returns an error if it is not valid Unicode text.
-// This lets a caller reject a file before storing any of its records.
-func CheckText(src io.Reader, o Options) error {
-	o.Format = Lines
-	in, err := NewInput(src, o)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	for {
-		_, err := in.lines.next()
-		if errors.Is(err, ErrNotText) {
-			return fmt.Errorf("%s: %w", in.o.Name, err)
-		}
-		if err != nil && !errors.Is(err, ErrTooLong) {
-			return nil // the load reports any other error when it gets there
-		}
-	}
-}
-
-// errMixedDatabases is returned if Options.Database would receive the records of two databases. In
-// a dump, the records of database 0 are the ones that name no database.
-var errMixedDatabases = errors.New("only some records name a database, so -n would merge two databases")
-
-// CheckDatabases reads records, and returns an error if o.Database would receive those of two
-// databases. This lets a caller reject a file before storing any of its records.
-func CheckDatabases(src io.Reader, o Options) error {
+// Check reads all records, and returns an error if a load would stop even though it skips invalid
+// lines. This lets a caller reject a file before storing any of its records.
+func Check(src io.Reader, o Options) error {
 	in, err := NewInput(src, o)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
 	for r := new(Record); ; {
-		err := in.Read(r)
-		if errors.Is(err, errMixedDatabases) {
+		switch err := in.Read(r); {
+		case err == io.EOF:
+			return nil
+		case err != nil && err != errEmptyRecord && !errors.As(err, new(*LineError)):
 			return fmt.Errorf("%s: %w", o.Name, err)
-		}
-		if err != nil && !errors.As(err, new(*LineError)) {
-			return nil // the load reports any other error when it gets there
 		}
 	}
 }
@@ -151,8 +116,9 @@ func (in *Input) Read(r *Record) error {
 		return err
 	}
 	db := in.o.Database
+	// In a dump, the records of database 0 are the ones that name no database.
 	if in.started && r.hasDatabase != in.namesDatabase && db != 0 {
-		return fmt.Errorf("line %d: %w", r.Line, errMixedDatabases)
+		return fmt.Errorf("line %d: only some records name a database, so -n would merge two databases", r.Line)
 	}
 	in.started = true
 	in.namesDatabase = r.hasDatabase

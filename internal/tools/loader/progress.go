@@ -16,6 +16,9 @@ type Progress struct {
 	Present atomic.Int64 // records skipped because their keys exist; see ErrPresent
 	Setup   atomic.Int64 // commands among Loaded that only affect the connection, such as SELECT
 	Bytes   atomic.Int64 // total size of stored keys and values
+	// Repeated counts the records that have the key of an earlier record. Only the first
+	// MaxRememberedKeys keys are recognized.
+	Repeated atomic.Int64
 
 	read atomic.Int64 // number of records read
 

@@ -119,8 +119,11 @@ type Options struct {
 	// value. KeyColumn defaults to "key". In JSON, ValueColumn defaults to "value", and "." selects
 	// the entire record. In a table, the entire row is the default.
 	KeyColumn, ValueColumn string
-	// UnescapeFormulas removes the apostrophes with which a dump protects the cells of a table.
-	UnescapeFormulas bool
+	// AllowShortRows accepts the rows of a table that look like parts of a broken or truncated row.
+	AllowShortRows bool
+	// TrustRows accepts the rows of a table that look like a second header, or like several rows
+	// between stray quotes.
+	TrustRows bool
 	// EmptyValues makes the lines format store empty values instead of line numbers.
 	EmptyValues bool
 	// MaxRecordBytes is the maximum size of a line or record. Zero means DefaultMaxRecordBytes.

@@ -3,13 +3,18 @@ package loader
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
-	"os"
-	"path/filepath"
+	"maps"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
@@ -114,41 +119,122 @@ func TestDump_RoundTripsExactly(t *testing.T) {
 	}
 }
 
-func TestDump_IsRenamedOnlyOnCommit(t *testing.T) {
-	dir := t.TempDir()
-	name := filepath.Join(dir, "dump.jsonl")
-	record := Record{Key: []byte("k"), Value: []byte("v")}
+// hashesOf returns the fields of each record, by key.
+func hashesOf(t *rapid.T, records []Record) map[string]map[string]string {
+	hashes := map[string]map[string]string{}
+	for _, r := range records {
+		v, err := rdb.Restore(r.Value)
+		if err != nil {
+			t.Fatalf("the value of %q is not a hash: %v", r.Key, err)
+		}
+		hashes[string(r.Key)] = map[string]string{}
+		for _, e := range v.Elements {
+			hashes[string(r.Key)][string(e.Key)] = string(e.Value)
+		}
+	}
+	return hashes
+}
 
-	// An aborted dump must leave nothing behind, not even its temporary file.
-	aborted, err := Create(name, JSONL, TableOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(aborted.Write(&record), aborted.Abort()); err != nil {
-		t.Fatal(err)
-	}
-	if files, _ := os.ReadDir(dir); len(files) != 0 {
-		t.Fatalf("after Abort, the directory contains %v, want no files", files)
-	}
+// Cells that resemble formulas, headers, rows or stray quotes must survive a table without any option.
+func TestDump_TablesRoundTripExactly(t *testing.T) {
+	pieces := rapid.SampledFrom([]string{
+		"key", "Key", "a", "b", "-1", " ", "'", "=", "+", `"`, ",", ";", "\t", "\n", "\r", "\uFEFF", "\n1\tx", "\n1,x\n2,y",
+	})
+	cell := rapid.Map(rapid.SliceOfN(pieces, 1, 3), func(s []string) string { return strings.Join(s, "") })
+	fields := rapid.MapOfN(rapid.SampledFrom([]string{"a", "b", "Key", "@c", "\uFEFFd"}), cell, 1, 2)
+	property.Check(t, func(t *rapid.T) {
+		want := rapid.MapOfN(cell.Filter(isFilled), fields, 1, 4).Draw(t, "hashes")
+		for _, f := range []Format{CSV, TSV} {
+			var file bytes.Buffer
+			out, err := NewOutput(&file, "-", f, TableOptions{MarkUnicode: true, OnLoss: func(err error) error { return err }})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, key := range slices.Sorted(maps.Keys(want)) {
+				v := &rdb.Value{Type: rdb.Hash}
+				for _, name := range slices.Sorted(maps.Keys(want[key])) {
+					v.Elements = append(v.Elements, rdb.Element{Key: []byte(name), Value: []byte(want[key][name])})
+				}
+				err = errors.Join(err, out.Write(&Record{Key: []byte(key), Value: rdb.Dump(v), Typed: true}))
+			}
+			if err := errors.Join(err, out.Commit()); err != nil {
+				t.Fatal(err)
+			}
+			t.Logf("the file is %q", file.Bytes())
+			records, bad := readAll(t, file.Bytes(), Options{Format: f})
+			if got := hashesOf(t, records); len(bad) > 0 || !reflect.DeepEqual(got, want) {
+				t.Fatalf("read %q with the errors %v, want %q", got, bad, want)
+			}
+		}
+	})
+}
 
-	// A committed dump must appear under its final name only after Commit.
-	committed, err := Create(name, JSONL, TableOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := committed.Write(&record); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(name); !errors.Is(err, os.ErrNotExist) {
-		t.Fatalf("before Commit, Stat(final name) = %v, want os.ErrNotExist", err)
-	}
-	if err := committed.Commit(); err != nil {
-		t.Fatal(err)
-	}
-	text, err := os.ReadFile(name)
-	if err != nil || string(text) != `{"key":"k","value":"v"}`+"\n" {
-		t.Fatalf("reading the dump returned %q, %v, want the one record", text, err)
-	}
+// A table that is written without quotes loads completely. After one of the usual accidents, it
+// either still does, or an error names the damaged line before any wrong record is returned.
+func TestTables_LoadWholeOrNameTheLine(t *testing.T) {
+	words := rapid.SampledFrom([]string{"Mug", "3.00", "id", `27" wide`})
+	property.Check(t, func(t *rapid.T) {
+		separator := rapid.SampledFrom([]string{",", ";", "\t"}).Draw(t, "separator")
+		padding := rapid.SampledFrom([]string{"", "  "}).Draw(t, "padding")
+		rows := [][]string{{"id", "name", "price"}}
+		for i := range rapid.IntRange(4, 8).Draw(t, "rows") {
+			rows = append(rows, []string{fmt.Sprint(i), words.Draw(t, "name"), words.Draw(t, "price")})
+		}
+		at := rapid.IntRange(1, len(rows)-3).Draw(t, "damaged row")
+		accident := rapid.SampledFrom([]string{"none", "speech", "quotes", "break", "header", "title", "cut"}).Draw(t, "accident")
+		switch accident {
+		case "speech":
+			rows[at][1] = `"Go" he said`
+		case "quotes":
+			rows[at][1] = `"Best deal`
+			rows[at+1][1] = "Cup"
+			rows[at+1][2] = "4.50"
+			rows[at+2][1] = `27"`
+		case "break":
+			rows[at][1] = "Ring\nthen wait"
+		}
+		want := map[string]map[string]string{}
+		lines := []string{strings.Join(rows[0], separator)}
+		for i, cells := range rows[1:] {
+			want[cells[0]] = map[string]string{"id": cells[0], "name": cells[1], "price": cells[2]}
+			cells[0] = padding + cells[0] + padding
+			if accident == "header" && i+1 == at {
+				lines = append(lines, strings.Join([]string{"id", "price", "name"}, separator))
+			}
+			if accident == "header" && i+1 >= at {
+				slices.Reverse(cells[1:])
+			}
+			lines = append(lines, strings.Join(cells, separator))
+		}
+		text := strings.Join(lines, "\n") + "\n"
+		switch accident {
+		case "title":
+			text = "Sorted by" + separator + "id\n" + text
+			at = 1
+		case "cut":
+			text = text[:strings.LastIndex(text, separator)]
+			at = len(rows) - 1
+		}
+		in, err := NewInput(strings.NewReader(text), Options{Name: "f", KeyColumn: "id"})
+		var records []Record
+		for err == nil {
+			var r Record
+			if err = in.Read(&r); err == nil {
+				records = append(records, r)
+			}
+		}
+		got := hashesOf(t, records)
+		for key, fields := range got {
+			if !maps.Equal(fields, want[key]) {
+				t.Fatalf("in %q, the key %q has %q, want %q", text, key, fields, want[key])
+			}
+		}
+		isOrdinary := accident == "none" || (accident == "speech" && separator == "\t")
+		namesLine := regexp.MustCompile(fmt.Sprintf(`^(f:|lines? )%d\b`, at+1)).MatchString(err.Error())
+		if isWhole := err == io.EOF && len(got) == len(want); !isWhole && (isOrdinary || !namesLine) {
+			t.Fatalf("reading %q returned %d of %d rows and %q; the damage is in line %d", text, len(got), len(want), err, at+1)
+		}
+	})
 }
 
 // For any input, the text readers must not panic or return a record much larger than

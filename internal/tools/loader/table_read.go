@@ -2,7 +2,6 @@ package loader
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -13,213 +12,212 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
-// headerBytes is the size of the part of a table in which the header must begin.
-const headerBytes = 1 << 20
-
-// plainKeyColumn is the default name of the key column. Unlike a column such as "sku", it is not
-// stored as a field, so that loading a dump reproduces the hashes.
-const plainKeyColumn = "key"
+// maxPieces is the largest number of short rows that are compared with one complete row.
+const maxPieces = 100
 
 // errEmptyRecord is returned for a row that has a key but nothing to store. Load counts the row.
 var errEmptyRecord = errors.New("the record is empty")
 
-// tableReader reads CSV and TSV. Each row becomes a hash, or a string if there is a value column.
-type tableReader struct {
-	o    Options
-	rows *rowReader
+// A TableReader reads CSV and TSV. Each row becomes a hash, or a string if there is a value column.
+type TableReader struct {
+	// HeaderLine is the line of the header, or 0 if the input is empty.
+	HeaderLine int64
+	// Columns holds the names in the header, up to the last one that is not blank.
+	Columns []string
 
-	header []string // the names of the columns
-	fields [][]byte // the same names, or nil for a column that is not stored
-	key    int      // index of the key column
-	value  int      // index of the value column, or -1
+	o     Options
+	rows  rowReader
+	ahead []row // the rows that have been read but not returned
 
-	hash  rdb.Value
-	cells []byte // holds the cells of the current record
+	width int               // number of cells in the header, including blank ones at its end
+	key   int               // index of the key column
+	value int               // index of the value column, or -1
+	isKey func(string) bool // reports whether a cell holds the name of the key column
+
+	hash rdb.Value
 }
 
 // newTableReader reads a table up to and including its header.
-func newTableReader(lines *lineReader, f Format, o Options) (*tableReader, error) {
+func newTableReader(lines *lineReader, f Format, o Options) (*TableReader, error) {
 	lines.r = bufio.NewReaderSize(lines.r, headerBytes)
-	keyColumn := cmp.Or(o.KeyColumn, plainKeyColumn)
-	separator, line, err := findHeader(lines, f, keyColumn)
+	o.KeyColumn = cmp.Or(o.KeyColumn, plainKeyColumn)
+	separator, line, err := findHeader(lines, f, o.KeyColumn)
 	if err != nil {
 		return nil, err
 	}
-	t := &tableReader{o: o, rows: newRowReader(lines, separator), value: -1, hash: rdb.Value{Type: rdb.Hash}}
-	for lines.line < line-1 {
+	for ; lines.line < line-1; lines.line++ {
 		if err := lines.scan(); err != nil {
 			return nil, err
 		}
-		lines.line++
 	}
-	cells, err := t.rows.next()
-	if err == io.EOF {
+	t := &TableReader{o: o, value: -1, isKey: spells(o.KeyColumn), hash: rdb.Value{Type: rdb.Hash}}
+	t.rows = rowReader{lines: lines, separator: separator}
+	header := t.rows.next()
+	if header.err == io.EOF {
 		return t, nil
-	} else if err != nil {
-		return nil, err
+	} else if header.err != nil {
+		return nil, header.err
 	}
-	for _, cell := range cells {
-		t.header = append(t.header, t.columnName(cell))
-	}
-	if err := t.chooseColumns(keyColumn); err != nil {
-		return nil, fmt.Errorf("the header in line %d %w", line, err)
+	t.HeaderLine = header.line
+	t.Columns = columnNames(header.cells)
+	t.width = len(header.cells)
+	t.rows.usesQuotes = o.TrustRows || len(header.quoted) > 0
+	if err := t.chooseColumns(); err != nil {
+		return nil, fmt.Errorf("the header in line %d %w", header.line, err)
 	}
 	return t, nil
 }
 
-// findHeader returns the line of the first row that has the key column, and the separator with
-// which it does. It consumes no input. The line is 0 if the input is blank. A row of only that one
-// cell is a title, unless there is no other header.
-func findHeader(lines *lineReader, f Format, keyColumn string) (separator rune, line int64, err error) {
-	head, err := lines.r.Peek(headerBytes)
-	if err != nil && err != io.EOF {
-		return 0, 0, err
-	}
-	separators := []rune{',', ';', '\t'}
-	if f == TSV {
-		slices.Reverse(separators)
-	}
-	if len(bytes.TrimSpace(head)) == 0 {
-		return separators[0], 0, nil
-	}
-	isKey := func(cell string) bool { return strings.EqualFold(strings.TrimSpace(cell), keyColumn) }
-	var failure error
-	var singleCellLine int64
-	for _, candidate := range separators {
-		ahead := *lines
-		ahead.r = bufio.NewReader(bytes.NewReader(head))
-		rows := newRowReader(&ahead, candidate)
-		for line == 0 || ahead.line+1 < line {
-			cells, err := rows.next()
-			if err == io.EOF {
-				break
-			}
-			if errors.Is(err, ErrNotText) {
-				failure = err
-				break
-			}
-			switch {
-			case !slices.ContainsFunc(cells, isKey):
-			case len(cells) == 1:
-				singleCellLine = cmp.Or(singleCellLine, rows.line)
-			case line == 0 || rows.line < line:
-				separator = candidate
-				line = rows.line
-			}
-		}
-	}
-	if line == 0 && singleCellLine > 0 {
-		return separators[0], singleCellLine, nil
-	}
-	if line == 0 {
-		head = bytes.TrimSpace(head)
-		return 0, 0, cmp.Or(failure, fmt.Errorf("no header has the column %q: name the column of the keys "+
-			"with --key-column; the file begins with %.100q", keyColumn, head[:lineEnd(head)]))
-	}
-	return separator, line, nil
-}
-
-// columnName returns the name that a cell of a header gives to its column. The second header of two
-// concatenated files may begin with a byte order mark.
-func (t *tableReader) columnName(cell string) string {
-	return t.unescape(strings.TrimSpace(strings.TrimPrefix(cell, "\uFEFF")))
-}
-
-func (t *tableReader) unescape(cell string) string {
-	if t.o.UnescapeFormulas {
-		return unescapeFormula(cell)
-	}
-	return cell
-}
-
 // chooseColumns decides what each column is used for.
-func (t *tableReader) chooseColumns(keyColumn string) (err error) {
-	t.key, err = t.column(keyColumn)
+func (t *TableReader) chooseColumns() (err error) {
+	t.key, err = findColumn(t.Columns, t.o.KeyColumn)
 	if err != nil {
 		return err
 	}
 	if t.o.ValueColumn != "" {
-		t.value, err = t.column(t.o.ValueColumn)
+		t.value, err = findColumn(t.Columns, t.o.ValueColumn)
 		return err
 	}
-	t.fields = make([][]byte, len(t.header))
 	seen := map[string]bool{}
-	for i, name := range t.header {
+	for _, name := range t.Columns {
 		if seen[name] && name != "" {
 			return fmt.Errorf("has two columns named %q", name)
 		}
 		seen[name] = true
-		if i != t.key || !strings.EqualFold(name, plainKeyColumn) {
-			t.fields[i] = []byte(name)
+	}
+	return nil
+}
+
+// Read implements Reader.
+func (t *TableReader) Read(r *Record) error {
+	w := t.peek(0)
+	t.ahead = slices.Delete(t.ahead, 0, 1)
+	if w.err != nil {
+		return w.err
+	}
+	err := t.checkShort(w)
+	if err == nil {
+		err = t.fill(r, w)
+	}
+	if err != nil && err != errEmptyRecord {
+		return &LineError{File: t.o.Name, Line: w.line, Err: err}
+	}
+	return err
+}
+
+// peek returns the row that follows i other rows, apart from blank rows and copies of the header.
+func (t *TableReader) peek(i int) row {
+	for len(t.ahead) <= i {
+		w := t.rows.next()
+		isHeader := t.resemblesHeader(w)
+		switch {
+		case w.err != nil:
+		case !slices.ContainsFunc(w.cells, isFilled), isHeader && t.repeatsHeader(w):
+			continue
+		// Neither of these errors is a LineError, because later rows would be misread as well.
+		case isHeader && !t.o.TrustRows:
+			w.err = fmt.Errorf("line %d looks like another header than line %d: remove a title, load each "+
+				"table from its own file, or add --trust-rows if it is data", w.line, t.HeaderLine)
+		case !t.rows.usesQuotes && t.swallowsRows(w):
+			w.err = fmt.Errorf("lines %d to %d: stray quotes seem to join several cells or rows: remove "+
+				"the quotes, or add --trust-rows if they enclose one cell", w.line, w.lastLine)
+		case len(w.quoted) > 0 && t.rows.separator != "\t": // in TSV, this could be quoted speech
+			t.rows.usesQuotes = true
+		}
+		t.ahead = append(t.ahead, w)
+	}
+	return t.ahead[i]
+}
+
+func (t *TableReader) repeatsHeader(w row) bool {
+	names := columnNames(w.cells)
+	names[0] = strings.TrimPrefix(names[0], "\uFEFF")
+	return slices.Equal(names, t.Columns)
+}
+
+// resemblesHeader reports whether w has the name of the key column where a header could have it: in
+// the same place and spelling, further left, as below the title "Sorted by,SKU", or beside the name of
+// another column. A dump marks such a cell as data with quotes that no other cell has without need.
+func (t *TableReader) resemblesHeader(w row) bool {
+	at := slices.IndexFunc(w.cells, t.isKey)
+	if at < 0 || w.text == joinRow(w.cells, t.rows.separator, t.isKey) {
+		return false
+	}
+	isInPlace := at == t.key && strings.Contains(w.cells[at], t.Columns[at])
+	return isInPlace || at < t.key || slices.ContainsFunc(t.Columns, func(name string) bool {
+		return name != "" && !t.isKey(name) && slices.ContainsFunc(w.cells, spells(name))
+	})
+}
+
+// swallowsRows reports whether the lines of w make more complete rows if quotes are ordinary
+// characters. Prose is full of commas, so in CSV that must hold for all lines, and at least three.
+func (t *TableReader) swallowsRows(w row) bool {
+	if len(w.quoted) == 0 {
+		return false
+	}
+	lines := strings.FieldsFunc(w.text, func(c rune) bool { return c == '\n' || c == '\r' })
+	complete := 0
+	for _, line := range lines {
+		cells := strings.Split(line, t.rows.separator)
+		if len(cells) == t.width && isFilled(cells[t.key]) {
+			complete++
+		}
+	}
+	if t.rows.separator != "\t" {
+		return complete == len(lines) && complete >= 3
+	}
+	return complete > 1 || (complete == 1 && len(w.cells) < t.width)
+}
+
+// checkShort returns an error if w seems to lack cells because it is only part of a row, rather
+// than because a spreadsheet has left out the empty ones. It then discards the other parts.
+func (t *TableReader) checkShort(w row) error {
+	const advice = "if the missing cells are empty, add --allow-short-rows"
+	cells := len(w.cells)
+	switch {
+	case cells >= len(t.Columns) || t.o.AllowShortRows:
+		return nil
+	case cells == 1:
+		return fmt.Errorf("%.40q is not a row, because it has no separator; %s", w.text, advice)
+	case w.ending == "":
+		return fmt.Errorf("the file seems to be cut off, because its last row has only %d of %d cells "+
+			"and no line ending; %s", cells, len(t.Columns), advice)
+	}
+	for i := 0; i < maxPieces && cells < len(t.Columns) && t.peek(i).err == nil; i++ {
+		cells += len(t.ahead[i].cells) - 1 // a line break divides one cell between two rows
+		if cells == len(t.Columns) || cells == t.width {
+			last := t.ahead[i].lastLine
+			t.ahead = slices.Delete(t.ahead, 0, i+1)
+			return fmt.Errorf("lines %d to %d together make one row, so a cell with a line break seems "+
+				"to lack quotes; %s", w.line, last, advice)
 		}
 	}
 	return nil
 }
 
-// column returns the index of the named column. Letter case matters only if it is ambiguous.
-func (t *tableReader) column(name string) (int, error) {
-	matches := func(other string) bool { return strings.EqualFold(other, name) }
-	if slices.Contains(t.header, name) {
-		matches = func(other string) bool { return other == name }
+// fill converts a row to a record.
+func (t *TableReader) fill(r *Record, w row) error {
+	if t.key >= len(w.cells) || !isFilled(w.cells[t.key]) {
+		return fmt.Errorf("the column %q is empty, so the row has no key", t.Columns[t.key])
 	}
-	i := slices.IndexFunc(t.header, matches)
-	switch {
-	case i < 0:
-		return 0, fmt.Errorf("has no column %q, only %.40q", name, t.header)
-	case slices.ContainsFunc(t.header[i+1:], matches):
-		return 0, fmt.Errorf("has two columns named %q", name)
+	if !slices.Contains(w.quoted, t.key) {
+		w.cells[t.key] = strings.TrimSpace(w.cells[t.key])
 	}
-	return i, nil
-}
-
-func (t *tableReader) Read(r *Record) error {
-	for {
-		cells, err := t.rows.next()
-		if err != nil {
-			return err
-		}
-		if !slices.ContainsFunc(cells, isFilled) || t.repeatsHeader(cells) {
-			continue
-		}
-		err = t.fill(r, cells)
-		if err != nil && err != errEmptyRecord {
-			return &LineError{File: t.o.Name, Line: t.rows.line, Err: err}
-		}
-		return err
-	}
-}
-
-func isFilled(cell string) bool { return strings.TrimSpace(cell) != "" }
-
-func (t *tableReader) repeatsHeader(cells []string) bool {
-	return slices.EqualFunc(cells, t.header, func(cell, name string) bool { return t.columnName(cell) == name })
-}
-
-// fill converts a row that is not empty to a record.
-func (t *tableReader) fill(r *Record, cells []string) error {
-	if len(cells) == 1 && len(t.header) > 1 {
-		return fmt.Errorf("%.40q is not a row, because it has no separator", cells[0])
-	}
-	if t.key >= len(cells) || !isFilled(cells[t.key]) {
-		return fmt.Errorf("the column %q is empty, so the row has no key", t.header[t.key])
-	}
-	t.cells = t.cells[:0]
 	t.hash.Elements = t.hash.Elements[:0]
-	*r = Record{Key: t.copyCell(cells[t.key]), Line: t.rows.line}
-	for i, cell := range cells {
-		isUnnamed := i >= len(t.header) || (t.header[i] == "" && t.value < 0)
+	*r = Record{Key: []byte(unescapeFormula(w.cells[t.key])), Line: w.line}
+	for i, cell := range w.cells {
+		// pandas and R write row numbers in a first column without a name.
+		isUnnamed := i >= len(t.Columns) || (i > 0 && t.Columns[i] == "" && t.value < 0)
 		switch {
-		case isUnnamed && isFilled(cell) && i <= t.lastNamed():
-			return fmt.Errorf("the header has no name for column %d, which holds %.40q; name the column "+
-				"or remove it", i+1, cell)
 		case isUnnamed && isFilled(cell):
-			return fmt.Errorf("the header has no name for column %d, which holds %.40q; a cell that "+
-				"contains %q needs quotes", i+1, cell, t.rows.csv.Comma)
-		case isUnnamed || cell == "":
+			return fmt.Errorf("the header in line %d has no name for column %d, which holds %.40q: name "+
+				"the column, or quote a cell that contains %q", t.HeaderLine, i+1, cell, t.rows.separator)
+		case isUnnamed, cell == "", t.Columns[i] == "":
 		case i == t.value:
-			r.Value = t.copyCell(cell)
-		case t.value < 0 && t.fields[i] != nil:
-			t.hash.Elements = append(t.hash.Elements, rdb.Element{Key: t.fields[i], Value: t.copyCell(cell)})
+			r.Value = []byte(unescapeFormula(cell))
+		case t.value < 0 && (i != t.key || !t.isKey(plainKeyColumn)):
+			t.hash.Elements = append(t.hash.Elements,
+				rdb.Element{Key: []byte(t.Columns[i]), Value: []byte(unescapeFormula(cell))})
 		}
 	}
 	if len(t.hash.Elements) > 0 {
@@ -230,20 +228,4 @@ func (t *tableReader) fill(r *Record, cells []string) error {
 		return errEmptyRecord
 	}
 	return nil
-}
-
-// lastNamed returns the index of the last column that has a name.
-func (t *tableReader) lastNamed() int {
-	i := len(t.header) - 1
-	for t.header[i] == "" {
-		i--
-	}
-	return i
-}
-
-// copyCell returns the value of a cell, which remains valid until the next row.
-func (t *tableReader) copyCell(cell string) []byte {
-	start := len(t.cells)
-	t.cells = append(t.cells, t.unescape(cell)...)
-	return t.cells[start:]
 }

@@ -1,104 +1,130 @@
 package loader
 
 import (
-	"bytes"
-	"encoding/csv"
-	"errors"
 	"fmt"
 	"io"
-	"regexp"
-	"slices"
 	"strings"
 )
 
-// A rowReader splits a table into rows and cells with encoding/csv.
-//
-// A csv.Reader accepts rows of any size, does not end a line at CR, and turns CR LF into LF even
-// inside a cell. The rowReader therefore hands it one line at a time, always ending in LF, and
-// afterward restores the line endings that were inside cells.
+// This file splits the rows of a table into cells, and joins them again. It does not use
+// encoding/csv, which changes the line endings inside cells, accepts rows of any size, and can
+// neither report nor control which cells are quoted.
+
+// A row is one row of a table, or the error that occurred in its place.
+type row struct {
+	cells  []string
+	quoted []int  // indexes of the cells that were in quotes
+	text   string // the row as the file has it, without its line ending
+	ending string // "" if the file ends with the row
+
+	line, lastLine int64
+	err            error
+}
+
+// A rowReader reads the rows of a table. A quote is an ordinary character unless a cell begins with
+// it, as in 27" monitor.
 type rowReader struct {
-	lines *lineReader
-	csv   *csv.Reader
+	lines     *lineReader
+	separator string
+	// usesQuotes is set once the file is known to come from a program that quotes cells. Many
+	// programs never do, especially in TSV, so their cells can begin with a stray quote.
+	usesQuotes bool
 
-	line    int64    // first line of the current row
-	text    []byte   // the current row, as it is passed to csv
-	given   int      // how much of text csv has received
-	endings []string // the original ending of each line in text
+	text []byte // the lines of the current row
 }
 
-func newRowReader(lines *lineReader, separator rune) *rowReader {
-	r := &rowReader{lines: lines}
-	r.csv = csv.NewReader(r)
-	r.csv.Comma = separator
-	r.csv.FieldsPerRecord = -1
-	r.csv.ReuseRecord = true
-	return r
-}
-
-// Read implements io.Reader for the csv.Reader.
-func (r *rowReader) Read(p []byte) (int, error) {
-	for r.given == len(r.text) {
-		line, err := r.lines.next()
-		if err != nil {
-			return 0, err
+// next returns the next row. It skips empty lines.
+func (r *rowReader) next() (w row) {
+	var line []byte
+	for len(line) == 0 {
+		if line, w.err = r.lines.next(); w.err != nil {
+			return w
 		}
-		if len(r.text) == 0 {
-			r.line = r.lines.line
-			if len(line) == 0 {
-				continue
+	}
+	w.line = r.lines.line
+	r.text = append(r.text[:0], line...)
+	w.err = r.split(&w, string(line))
+	w.text = string(r.text)
+	w.ending = r.lines.ending
+	w.lastLine = r.lines.line
+	return w
+}
+
+// split fills in the cells of the row that begins with the given line.
+func (r *rowReader) split(w *row, line string) error {
+	for rest, more := line, true; more; {
+		var cell, tail string
+		inner, isQuoted := strings.CutPrefix(strings.TrimLeft(rest, " "), `"`)
+		if isQuoted {
+			var err error
+			if cell, rest, err = r.readQuoted(inner); err != nil {
+				// This is not a LineError, because nobody can tell where the next row begins.
+				return fmt.Errorf("line %d: the quote that begins a cell is not closed: %v", w.line, err)
 			}
+			w.quoted = append(w.quoted, len(w.cells))
+			tail, rest, more = strings.Cut(rest, r.separator)
+		} else {
+			cell, rest, more = strings.Cut(rest, r.separator)
 		}
-		if len(r.text)+len(line) > r.lines.max {
-			return 0, fmt.Errorf("the row in line %d is %w: is a quote missing?", r.line, tooLong(r.lines.max))
+		switch {
+		case !isFilled(tail):
+			w.cells = append(w.cells, cell)
+		case r.lines.line > w.line:
+			return fmt.Errorf("lines %d to %d: a stray quote seems to join these rows", w.line, r.lines.line)
+		case r.separator == "\t" && !r.usesQuotes: // as in: "Come in," she said
+			w.cells = strings.Split(line, r.separator)
+			w.quoted = nil
+			return nil
+		default:
+			return &LineError{File: r.lines.name, Line: w.line, Err: fmt.Errorf("%.40q follows the closing "+
+				"quote of a cell: quote the whole cell, and double the quotes inside it", tail)}
 		}
-		r.text = append(append(r.text, line...), '\n')
-		r.endings = append(r.endings, r.lines.ending)
 	}
-	n := copy(p, r.text[r.given:])
-	r.given += n
-	return n, nil
+	return nil
 }
 
-// quotedCell matches a line in which some cell begins with a quote, with any separator.
-var quotedCell = regexp.MustCompile(`(^|[,;\t]) *"`)
-
-// next returns the cells of the next row. The slice is valid until the next call.
-func (r *rowReader) next() ([]string, error) {
-	r.text = r.text[:0]
-	r.given = 0
-	r.endings = r.endings[:0]
-	cells, err := r.csv.Read()
-	if err == nil {
-		r.restoreEndings(cells)
-		return cells, nil
+// readQuoted returns the quoted cell that begins with rest, which follows the opening quote, and
+// the text after the closing quote. It reads more lines if necessary.
+func (r *rowReader) readQuoted(rest string) (cell, after string, err error) {
+	var text []byte
+	for {
+		part, after, found := strings.Cut(rest, `"`)
+		text = append(text, part...)
+		if found {
+			var isDoubled bool
+			if rest, isDoubled = strings.CutPrefix(after, `"`); !isDoubled {
+				return string(text), after, nil
+			}
+			text = append(text, '"')
+			continue
+		}
+		text = append(text, r.lines.ending...)
+		r.text = append(r.text, r.lines.ending...)
+		line, err := r.lines.next()
+		if err == io.EOF {
+			return "", "", fmt.Errorf("the file ends in line %d", r.lines.line)
+		} else if err != nil {
+			return "", "", err
+		}
+		r.text = append(r.text, line...)
+		if len(r.text) > r.lines.max {
+			return "", "", fmt.Errorf("the row is %w", tooLong(r.lines.max))
+		}
+		rest = string(line)
 	}
-	invalid, ok := errors.AsType[*csv.ParseError](err)
-	switch {
-	case !ok && (err == io.EOF || len(r.endings) == 0):
-		return nil, err
-	case !ok:
-		return nil, errors.New(err.Error()) // not a LineError, because the row's end is unknown
-	case invalid.Err == csv.ErrBareQuote && !quotedCell.Match(r.text):
-		// If no cell is quoted, a quote is an ordinary character, as in 27" monitor.
-		return strings.Split(string(bytes.TrimSuffix(r.text, []byte("\n"))), string(r.csv.Comma)), nil
-	case len(r.endings) > 1: // a stray quote may have swallowed the following rows
-		return nil, fmt.Errorf("lines %d to %d: %w", r.line, r.lines.line, invalid.Err)
-	}
-	return nil, &LineError{File: r.lines.name, Line: r.line, Err: invalid.Err}
 }
 
-// restoreEndings replaces each LF in the cells with the line ending that the file has there.
-func (r *rowReader) restoreEndings(cells []string) {
-	endings := r.endings[:len(r.endings)-1]
-	if !slices.ContainsFunc(endings, func(ending string) bool { return ending != "\n" }) {
-		return
-	}
+// joinRow returns a row as a dump writes it. Besides the cells that need quotes to stay intact, it
+// quotes those for which alsoQuote returns true.
+func joinRow(cells []string, separator string, alsoQuote func(string) bool) string {
+	parts := make([]string, len(cells))
 	for i, cell := range cells {
-		lines := strings.Split(cell, "\n")
-		for j := range len(lines) - 1 {
-			lines[j] += endings[0]
-			endings = endings[1:]
+		if strings.ContainsAny(cell, separator+"\"\r\n") || strings.TrimSpace(cell) != cell || alsoQuote(cell) {
+			cell = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`
 		}
-		cells[i] = strings.Join(lines, "")
+		parts[i] = cell
 	}
+	return strings.Join(parts, separator)
 }
+
+func isFilled(cell string) bool { return strings.TrimSpace(cell) != "" }

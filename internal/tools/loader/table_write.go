@@ -4,11 +4,11 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
-	"encoding/binary"
-	"encoding/csv"
+	"encoding/gob"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -25,6 +25,10 @@ type TableOptions struct {
 	KeyColumn string // name of the first column, which holds the keys; default "key"
 	Prefix    string // removed from each key
 	Database  int    // the only database that the table can hold
+	SpoolDir  string // directory of the temporary file; default os.TempDir
+	// MarkUnicode starts the table with a byte order mark unless it is plain ASCII. Excel reads a
+	// file without a mark in a legacy encoding.
+	MarkUnicode bool
 	// OnLoss is called for each key that the table cannot carry completely, with an error that names
 	// the key and the cause. If it returns nil, the dump continues with what remains of the key.
 	OnLoss func(error) error
@@ -33,47 +37,44 @@ type TableOptions struct {
 // A TableWriter writes hashes as the rows of a table. The header depends on the fields of all
 // hashes, so the rows wait in a temporary file until Flush.
 type TableWriter struct {
-	// Rows counts the rows, and Escaped counts the cells that would have been taken for formulas.
-	Rows, Escaped int64
+	// Rows counts the rows.
+	Rows int64
 
-	o   TableOptions
-	out io.Writer
-	// markUnicode starts the table with a byte order mark unless it is plain ASCII. Excel reads a
-	// file without a mark in a legacy encoding.
-	markUnicode bool
-	nonASCII    bool
+	o         TableOptions
+	out       io.Writer
+	separator string
+	nonASCII  bool
+	// hasBreaks is set if a cell contains a tab or a line break, which load could take for the effect
+	// of stray quotes. Quotes in the header then tell load that all quotes are intended.
+	hasBreaks bool
 
 	header  []string
 	columns map[string]int // index in header of each field
 	// repeatsKey is set while the second column repeats the keys under another spelling of the key
 	// column, as in sku and SKU. If that holds for all rows, Flush leaves out the first column, so
-	// that loading the table adds no field. escapedKeys is that column's share of Escaped.
-	repeatsKey  bool
-	escapedKeys int64
+	// that loading the table adds no field.
+	repeatsKey bool
 
-	// spool holds each row as three uvarints, followed by its text. They are the number of cells,
-	// the size of the first cell with its separator, and the size of the text.
-	spool    *os.File
+	spool    *os.File // holds the cells of each row
 	buffered *bufio.Writer
+	encoder  *gob.Encoder
 
 	cells []string
-	csv   *csv.Writer // writes to row
-	row   bytes.Buffer
 }
 
-func newTableWriter(out io.Writer, f Format, o TableOptions, spoolDir string) (*TableWriter, error) {
-	spool, err := os.CreateTemp(spoolDir, ".vega-dump-rows.*.tmp")
+func newTableWriter(out io.Writer, f Format, o TableOptions) (*TableWriter, error) {
+	spool, err := os.CreateTemp(o.SpoolDir, ".vega-dump-rows.*.tmp")
 	if err != nil {
 		return nil, err
 	}
 	o.KeyColumn = cmp.Or(o.KeyColumn, plainKeyColumn)
 	t := &TableWriter{
 		o: o, out: out, header: []string{o.KeyColumn}, columns: map[string]int{o.KeyColumn: 0},
-		spool: spool, buffered: bufio.NewWriterSize(spool, bufferBytes),
+		separator: ",", spool: spool, buffered: bufio.NewWriterSize(spool, bufferBytes),
 	}
-	t.csv = csv.NewWriter(&t.row)
+	t.encoder = gob.NewEncoder(t.buffered)
 	if f == TSV {
-		t.csv.Comma = '\t'
+		t.separator = "\t"
 	}
 	return t, nil
 }
@@ -116,34 +117,18 @@ func (t *TableWriter) Write(r *Record) error {
 	if len(t.cells) == 0 {
 		return nil
 	}
-	return t.spoolRow()
-}
-
-// spoolRow appends the current row to the temporary file.
-func (t *TableWriter) spoolRow() error {
 	t.Rows++
-	key := t.cells[0]
-	t.repeatsKey = t.repeatsKey && len(t.cells) > 1 && t.cells[1] == key && !strings.EqualFold(key, t.o.KeyColumn)
-	if needsEscape(key) {
-		t.escapedKeys++
-	}
-	text := t.encode(t.cells)
-	sizes := t.buffered.AvailableBuffer()
-	for _, n := range []int{len(t.cells), firstCellSize(t.cells, text), len(text)} {
-		sizes = binary.AppendUvarint(sizes, uint64(n))
-	}
-	t.buffered.Write(sizes) // the next Write reports any error
-	_, err := t.buffered.Write(text)
-	return err
+	t.repeatsKey = t.repeatsKey && len(t.cells) > 1 && t.cells[1] == t.cells[0]
+	t.inspect(t.cells)
+	return t.encoder.Encode(t.cells)
 }
 
-// firstCellSize returns the size of the first cell and its separator in text, the encoding of cells.
-func firstCellSize(cells []string, text []byte) int {
-	size := len(cells[0]) + 1
-	if text[0] == '"' {
-		size += 2 + strings.Count(cells[0], `"`)
+// inspect notes the properties of cells that affect the beginning of the file.
+func (t *TableWriter) inspect(cells []string) {
+	for _, cell := range cells {
+		t.nonASCII = t.nonASCII || utf8.RuneCountInString(cell) < len(cell)
+		t.hasBreaks = t.hasBreaks || strings.ContainsAny(cell, "\t\r\n")
 	}
-	return size
 }
 
 // addKeyField adds the field that spells the key column in another letter case to the current row,
@@ -165,7 +150,6 @@ func (t *TableWriter) addKeyField(fields []rdb.Element) bool {
 // addFields adds the fields of a hash to the current row. It describes the first thing that loading
 // the table would not restore, if any.
 func (t *TableWriter) addFields(fields []rdb.Element) (loss string) {
-	likeHeader := t.cells[0] == t.o.KeyColumn
 	for _, e := range fields {
 		column, known := t.columns[string(e.Key)]
 		problem := ""
@@ -185,7 +169,6 @@ func (t *TableWriter) addFields(fields []rdb.Element) (loss string) {
 			problem = "the field %.64q, because it already has the most columns that a spreadsheet opens"
 		default:
 			t.setCell(e)
-			likeHeader = likeHeader && bytes.Equal(bytes.TrimSpace(e.Value), e.Key)
 			if e.ExpireAt != 0 {
 				problem = "the TTL of the field %.64q"
 			}
@@ -193,9 +176,6 @@ func (t *TableWriter) addFields(fields []rdb.Element) (loss string) {
 		if problem != "" && loss == "" {
 			loss = fmt.Sprintf(problem, e.Key)
 		}
-	}
-	if likeHeader {
-		return cmp.Or(loss, "a row that looks like the header (rename the first column with --key-column)")
 	}
 	return loss
 }
@@ -214,20 +194,19 @@ func (t *TableWriter) setCell(e rdb.Element) {
 	t.cells[column] = string(e.Value)
 }
 
-// encode escapes the cells in place, and returns their row without a line ending.
-func (t *TableWriter) encode(cells []string) []byte {
+// encode returns the line for the cells of a row, and quotes those for which alsoQuote returns true.
+func (t *TableWriter) encode(cells []string, alsoQuote func(string) bool) string {
+	// A row that was written before the last columns appeared needs empty cells for them.
+	cells = slices.Concat(cells, make([]string, len(t.header)-len(cells)))
+	if t.repeatsKey {
+		cells = cells[1:]
+	}
 	for i, cell := range cells {
 		if needsEscape(cell) {
 			cells[i] = "'" + cell
-			t.Escaped++
 		}
 	}
-	t.row.Reset()
-	_ = t.csv.Write(cells) // writing to a bytes.Buffer cannot fail
-	t.csv.Flush()
-	text := t.row.Bytes()
-	t.nonASCII = t.nonASCII || utf8.RuneCount(text) < len(text)
-	return text[:len(text)-1]
+	return joinRow(cells, t.separator, alsoQuote) + "\n"
 }
 
 // Flush writes the table. No records may be written afterward.
@@ -238,35 +217,19 @@ func (t *TableWriter) Flush() error {
 	if _, err := t.spool.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	in := bufio.NewReaderSize(t.spool, bufferBytes)
+	in := gob.NewDecoder(t.spool)
 	out := bufio.NewWriterSize(t.out, bufferBytes) // retains its first error for Flush
-	names := t.header
-	if t.repeatsKey {
-		names = names[1:]
-		t.Escaped -= t.escapedKeys
-	}
-	header := t.encode(names)
-	if t.markUnicode && t.nonASCII {
+	t.inspect(t.header)
+	if t.o.MarkUnicode && t.nonASCII {
 		out.WriteString("\uFEFF")
 	}
-	out.Write(append(header, '\n'))
-	// A row that was written before the last columns appeared needs empty cells for them.
-	padding := strings.Repeat(string(t.csv.Comma), len(t.header)) + "\n"
+	out.WriteString(t.encode(t.header, func(string) bool { return t.hasBreaks }))
+	isKey := spells(t.o.KeyColumn) // quotes keep load from taking such a cell for a second header
 	for range t.Rows {
-		cells, err := binary.ReadUvarint(in)
-		first, firstErr := binary.ReadUvarint(in)
-		size, sizeErr := binary.ReadUvarint(in)
-		if err = cmp.Or(err, firstErr, sizeErr); err == nil && t.repeatsKey {
-			_, err = in.Discard(int(first))
-			size -= first
-		}
-		if err == nil {
-			_, err = io.CopyN(out, in, int64(size))
-		}
-		if err != nil {
+		if err := in.Decode(&t.cells); err != nil {
 			return err
 		}
-		out.WriteString(padding[cells:])
+		out.WriteString(t.encode(t.cells, isKey))
 	}
 	return out.Flush()
 }
