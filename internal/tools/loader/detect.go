@@ -43,8 +43,9 @@ func detect(o Options, head []byte) (Format, error) {
 	case isSnapshot(head), byName == RDB, byName == Valkey:
 		return RDB, nil
 	case bytes.IndexByte(head, 0) >= 0:
-		return Auto, errors.New("the file contains binary data in an unknown format: unpack an archive, " +
-			"save a spreadsheet as CSV, or add --encoding utf-16le for UTF-16 without a byte order mark")
+		text, _, _ := bytes.Cut(head, []byte{0})
+		return Auto, fmt.Errorf("line %d contains binary data (a NUL byte): unpack an archive, save a spreadsheet "+
+			"as CSV, or add --encoding utf-16le for UTF-16 without a byte order mark", countLines(text)+1)
 	case byName.IsTable(), byName.IsJSON():
 		return byName, nil
 	case len(start) == 0, start[0] == '{':

@@ -171,7 +171,8 @@ func (rec *jsonRecord) fillValue(r *Record, column string, value json.RawMessage
 	isResized := rec.size != nil && rec.exportTTL != nil && bytes.HasSuffix(r.Value, []byte("\n")) &&
 		string(rec.size) != strconv.Itoa(utf8.RuneCount(r.Value)) && string(rec.size) != strconv.Itoa(len(r.Value))
 	if err == nil && (rec.isBase64 || isResized) {
-		if r.Value, err = base64.StdEncoding.AppendDecode(nil, r.Value); err != nil {
+		r.Value, err = base64.StdEncoding.AppendDecode(nil, r.Value)
+		if err != nil {
 			return fmt.Errorf(`the field "base64" or "size" says that the value is in base64: %w`, err)
 		}
 	}

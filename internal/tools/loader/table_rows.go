@@ -37,7 +37,8 @@ type rowReader struct {
 func (r *rowReader) next() (w row) {
 	var line []byte
 	for len(line) == 0 {
-		if line, w.err = r.lines.next(); w.err != nil {
+		line, w.err = r.lines.next()
+		if w.err != nil {
 			return w
 		}
 	}
@@ -52,6 +53,7 @@ func (r *rowReader) next() (w row) {
 
 // split fills in the cells of the row that begins with the given line.
 func (r *rowReader) split(w *row, line string) error {
+	w.cells = make([]string, 0, strings.Count(line, r.separator)+1)
 	for rest, more := line, true; more; {
 		var cell, tail string
 		inner, isQuoted := strings.CutPrefix(strings.TrimLeft(rest, " "), `"`)
