@@ -82,8 +82,6 @@ which you can resume it, using the same files.`,
 		"accept short rows that look like parts of a broken or truncated row")
 	f.BoolVar(&l.reader.TrustRows, "trust-rows", false,
 		"accept rows that look like a second header, or like several rows between stray quotes")
-	f.Bool("unescape-formulas", false, "")
-	_ = f.MarkHidden("unescape-formulas") // load always does this, but scripts may still ask for it
 	f.BoolVar(&l.reader.EmptyValues, "empty-values", false, "with the lines format, store empty values "+
 		"instead of line numbers")
 	f.StringVar(&l.load.Prefix, "prefix", "", "prepend `PREFIX` to every key")

@@ -37,7 +37,7 @@ func TestTables_MoveACatalogInAndOut(t *testing.T) {
 		run("dump", "--allow-loss").want(t, exitOK, table, "~dumped 1 entry")
 		w.run(t, "del", "p:007s")
 		w.stdin = table
-		run("load", "--unescape-formulas").want(t, exitOK, "", "~loaded 1 record")
+		run("load").want(t, exitOK, "", "~loaded 1 record")
 	}
 }
 
