@@ -288,7 +288,7 @@ func (n *Node) nodeOptions() (node.Options, error) {
 		SweepBudget:        c.SweepBudget,
 		Import:             c.Import,
 		RedisFiles:         c.RedisFiles,
-		OpenImport:         c.openImport,
+		OpenImport:         n.importOpener(),
 		MaxValueBytes:      max(c.MaxValueBytes, config.Default().MaxValueBytes),
 		Databases:          c.Databases,
 		ContainerFor:       c.ContainerFor,
@@ -352,8 +352,8 @@ func (n *Node) load(ctx context.Context) {
 	if n.loadErr != nil {
 		return
 	}
-	if n.cfg.Import != "" {
-		n.logUsersAfterImport()
+	if _, open := n.users.Summary(); open && n.cfg.Import != "" {
+		n.logger.Warn("the imported data is accessible without a password; see --users-file and --requirepass")
 	}
 	close(n.ready)
 }
@@ -440,16 +440,6 @@ func (n *Node) failLate(err error) {
 		n.cfg.OnFatal(err)
 	default:
 		n.logger.Error("this node rejects all logins", "err", err)
-	}
-}
-
-// logUsersAfterImport logs which users can access the imported data. An import does not include
-// users, so data that was password-protected at its source could otherwise be exposed unnoticed.
-func (n *Node) logUsersAfterImport() {
-	users, open := n.users.Summary()
-	n.logger.Info("users are not imported; the users configured for this node apply", "users", users)
-	if open {
-		n.logger.Warn("the imported data is accessible without a password; see --users-file and --requirepass")
 	}
 }
 

@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/catalog"
 	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/recovery/archive"
@@ -58,6 +61,20 @@ func (n *archivedNode) DumpFunctions(ctx context.Context) (revision uint64, dump
 		}
 		return rdb.DumpLibraries(sources)
 	}, err
+}
+
+// Setup returns the users and cluster settings, with a revision that increases whenever they change.
+// Before cluster version 7, it returns the zero Setup.
+func (n *archivedNode) Setup() (revision uint64, setup backup.Setup) {
+	view := n.Meta.View()
+	if metagroup.AgreedVersion(view) < clusterversion.V7 {
+		return 0, setup
+	}
+	setup = backup.Setup{Time: time.UnixMilli(n.Now()).UTC(), Users: view.UsersDoc, Settings: map[string]string{}}
+	for _, d := range metagroup.Definitions() {
+		setup.Settings[d.Key] = metagroup.Setting(view, d.Key)
+	}
+	return view.Epoch, setup
 }
 
 // newArchiver creates the node's archiver. It returns nil in the browser, for an in-memory node,

@@ -29,10 +29,39 @@ func (c *Config) checkImport() error {
 	return backup.CheckPlace(c.Import)
 }
 
+// An importSource is an opened Config.Import.
+type importSource struct {
+	importer.Source
+	setup backup.Setup
+	// setupErr is the reason why an archive's setup cannot be read. The data is usable without it.
+	setupErr error
+}
+
+// importOpener returns the function for node.Options.OpenImport. It must be called before the node
+// is opened.
+func (n *Node) importOpener() func(context.Context) (importer.Source, error) {
+	partitions := n.cfg.Partitions
+	return func(ctx context.Context) (importer.Source, error) {
+		src, err := n.cfg.openImport(ctx)
+		if err != nil {
+			return src.Source, err
+		}
+		if src.File != nil {
+			n.logger.Info("users and cluster settings are not imported, because an RDB file contains none")
+			return src.Source, nil
+		}
+		src.Users, err = n.importUsers(ctx, src.setup, src.setupErr)
+		if err == nil {
+			src.Settings = n.importSettings(src.setup, partitions)
+		}
+		return src.Source, err
+	}
+}
+
 // openImport opens the source named by Config.Import. The source can be a single file, a backup or
 // an archive, and can be stored locally or in object storage. A directory is tried first as a
 // backup and then as an archive.
-func (c *Config) openImport(ctx context.Context) (src importer.Source, err error) {
+func (c *Config) openImport(ctx context.Context) (src importSource, err error) {
 	location := c.Import
 	dir := backup.Local(vfs.OS(), filepath.Dir(location))
 	// name is the file to import from dir. It is empty if dir itself is the source.
@@ -52,7 +81,8 @@ func (c *Config) openImport(ctx context.Context) (src importer.Source, err error
 		}
 		f, err := dir.Open(name)
 		if !backup.IsObjectURL(location) || !errors.Is(err, os.ErrNotExist) {
-			return importer.Source{File: f}, err
+			src.File = f
+			return src, err
 		}
 		// A URL can name either an object or a prefix. No such object exists, so treat it as a
 		// prefix.
@@ -70,16 +100,18 @@ func (c *Config) openImport(ctx context.Context) (src importer.Source, err error
 	if err != nil {
 		return src, err
 	}
-	return importer.Source{
+	src.Source = importer.Source{
 		Load: b.Load, Entries: b.Entries, Bytes: b.Bytes, Libraries: b.LibrarySources(),
 		Versions: b.Versions(),
-	}, nil
+	}
+	src.setup = b.Setup
+	return src, nil
 }
 
 // importArchive opens the archive in dir as an import source that restores the most recent state.
 // If the archive holds several timelines (histories that have diverged), Config.ImportTimeline
 // selects one.
-func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (src importer.Source, err error) {
+func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (src importSource, err error) {
 	if inBrowser {
 		return src, archive.ErrNoArchive
 	}
@@ -103,6 +135,7 @@ func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (src impo
 	if functions != nil {
 		src.Libraries, err = rdb.RestoreLibraries(functions)
 	}
+	src.setup, src.setupErr = r.Setup()
 	src.Load = plan.Load
 	src.Versions = plan.Versions()
 	src.Entries, src.Bytes = plan.BaseSize()

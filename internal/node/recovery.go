@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
+	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -25,7 +26,7 @@ import (
 type recovery struct {
 	*Node
 	partitions []*partition.Partition // all of the node's partitions
-	libraries  [][]byte               // source code of the imported function libraries
+	imported   importer.Source        // zero unless the node has imported its data
 	// salvaging is true for "vega-server recover", which also needs the replicas that a normal
 	// startup would discard.
 	salvaging bool

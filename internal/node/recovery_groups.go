@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -112,9 +113,9 @@ func (r *recovery) quarantine(group int, cause error) error {
 func (r *recovery) firstMetaState() *meta.State {
 	self := meta.Member{NodeInfo: r.network.Describe(), JoinedMs: r.set.Now()}
 	state := meta.Bootstrap(r.dir.Cluster, self, r.dir.Partitions, r.opts.Cluster.Replicas)
-	state.UsersDoc = r.opts.Cluster.FirstUsers
+	state.UsersDoc = cmp.Or(r.imported.Users, r.opts.Cluster.FirstUsers)
 	state.UsersRevision = 1
-	state.Settings = r.firstSettings()
+	state.Settings = r.firstSettings(r.imported.Settings)
 	// If RecoverLastCopy found no meta state, the old version offset is lost with it, and only the
 	// clock can raise the versions. An empty mark is always plausible.
 	if !r.dir.Former.IsZero() {

@@ -3,8 +3,10 @@ package node
 import (
 	"context"
 	"fmt"
+	"strconv"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
@@ -29,7 +31,8 @@ func (r *recovery) importData(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
-	imported, err := importer.Run(ctx, &source, importer.Options{
+	databases, _ := strconv.Atoi(source.Settings[meta.SettingDatabases]) // zero if it is absent
+	offset, err := importer.Run(ctx, &source, importer.Options{
 		Name:          r.opts.Import,
 		Commands:      r.opts.Commands,
 		Slots:         r.set.Slots().Load(),
@@ -40,7 +43,7 @@ func (r *recovery) importData(ctx context.Context) error {
 		Workers:       r.workers(),
 		Now:           now,
 		MaxValueBytes: r.opts.MaxValueBytes,
-		Databases:     r.opts.Databases,
+		Databases:     max(r.opts.Databases, databases),
 		Progress:      r.progress.set,
 		Logger:        r.opts.Logger,
 	})
@@ -52,8 +55,8 @@ func (r *recovery) importData(ctx context.Context) error {
 		p.SetGroup(statemachine.NewGroup(r.opts.Commands, partition.GroupID(p.Number), first))
 		p.Table.SetTime(now)
 	}
-	r.libraries = imported.Libraries
-	r.catalog.Versions.Observe(uint64(imported.VersionOffset))
+	r.imported = source
+	r.catalog.Versions.Observe(uint64(offset))
 	if r.dir == nil {
 		return nil
 	}
@@ -62,10 +65,10 @@ func (r *recovery) importData(ctx context.Context) error {
 
 // importLibraries stores any function libraries that the source contained.
 func (r *recovery) importLibraries(ctx context.Context) error {
-	if len(r.libraries) == 0 {
+	if len(r.imported.Libraries) == 0 {
 		return nil
 	}
-	if err := r.opts.RestoreLibraries(ctx, r.libraries); err != nil {
+	if err := r.opts.RestoreLibraries(ctx, r.imported.Libraries); err != nil {
 		return fmt.Errorf("import the functions from %s: %w; vega-client load can load the keys", r.opts.Import, err)
 	}
 	return nil

@@ -42,6 +42,16 @@ func (a *app) openArchive(ctx context.Context, location string) (*archive.Reader
 	return r, err
 }
 
+// archivedSetup returns the users and cluster settings in an archive. A failure to read them is only a
+// warning, because the data is usable without them.
+func (a *app) archivedSetup(r *archive.Reader) backup.Setup {
+	setup, err := r.Setup()
+	if err != nil {
+		a.warnf("the archive's users and cluster settings cannot be read: %v", err)
+	}
+	return setup
+}
+
 // addTimelineFlag adds --timeline to cmd. An archive forks when two copies of a cluster upload
 // different writes for the same log indexes. Each of the resulting histories is called a timeline,
 // and the user has to choose one before the archive can be read.
@@ -158,14 +168,14 @@ func (a *app) temporaryBackup(
 	// Keep a single key in memory, since it has to fit there anyway and the file system may be
 	// read-only.
 	if selection.Key != nil {
-		b, err = a.writePlan(ctx, plan, backup.Local(vfs.NewMem(), "/key"), selection)
+		b, err = a.writePlan(ctx, plan, backup.Local(vfs.NewMem(), "/key"), selection, backup.Setup{})
 		return b, func() {}, err
 	}
 	dir, err := os.MkdirTemp("", "vega-undo-")
 	if err != nil {
 		return nil, func() {}, fmt.Errorf("%w; set TMPDIR to a writable directory", err)
 	}
-	b, err = a.writePlan(ctx, plan, backup.Local(vfs.OS(), dir), selection)
+	b, err = a.writePlan(ctx, plan, backup.Local(vfs.OS(), dir), selection, backup.Setup{})
 	return b, func() { _ = os.RemoveAll(dir) }, err
 }
 

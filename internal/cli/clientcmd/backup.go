@@ -30,7 +30,8 @@ func (a *app) backupCommand() *cobra.Command {
 		Long: `Back up a single server or a whole cluster to DIR, which must be empty or not exist yet.
 The server keeps serving clients during the backup. The backup is a consistent snapshot of
 all partitions, and contains every write that was acknowledged before the command started,
-as well as the function libraries. You must be an administrator to run it.
+as well as the function libraries, the cluster settings and the users with their password
+hashes. You must be an administrator to run it.
 
 DIR/BACKUP.json is written last, so a backup without this file is incomplete. Use --resume
 to finish it. The nodes retain the snapshot for one minute; after that, --resume has to
@@ -159,6 +160,7 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 		}
 		return err
 	}
+	a.warnOfMissingSetup(m)
 	took := a.since(begin)
 	message := fmt.Sprintf("%s with %s (%s) backed up to %s in %s\nchange feed position: %s",
 		countOf(m.Partitions, "partition"), countOf(m.Entries, "entry"),
@@ -172,6 +174,14 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 		"bytes":      m.Bytes,
 		"seconds":    took.Truncate(time.Millisecond).Seconds(),
 	})
+}
+
+// warnOfMissingSetup tells the user if a new backup lacks the users and the cluster settings.
+func (a *app) warnOfMissingSetup(m *backup.Manifest) {
+	if m.Setup.Users == "" {
+		a.warnf("the backup contains no users and no cluster settings, because its source did not " +
+			"provide them; see docs/backups.md#users-and-settings")
+	}
 }
 
 // writeMetrics atomically replaces the metrics file, which node_exporter may read at any time.

@@ -40,17 +40,13 @@ has permission to run ACL SETUSER.`,
 				}
 				request.Document = string(text)
 			}
-			var reply wire.AdminUsersReply
-			if _, err := a.admin(cmd.Context(), request, &reply); err != nil {
+			reply, err := a.requestUsers(cmd.Context(), request)
+			if err != nil {
 				return err
 			}
 			where := " on every node"
 			if len(reply.Stopped) > 0 {
 				where = " on every running node"
-				a.reportStopped(reply.Stopped)
-			}
-			if len(reply.Unconfirmed) > 0 {
-				return errors.New(wire.UnconfirmedUsersText + resp.OneLine(strings.Join(reply.Unconfirmed, ", ")))
 			}
 			if file != "" && !a.json {
 				message := countOf(len(reply.Users), "user") + where
@@ -67,6 +63,20 @@ has permission to run ACL SETUSER.`,
 	}
 	cmd.Flags().StringVar(&file, "set", "", "replace all users with the users in `FILE` (- for standard input)")
 	return cmd
+}
+
+// requestUsers sends a wire.AdminUsers request, and reports the servers that missed a change.
+func (a *app) requestUsers(ctx context.Context, request wire.AdminRequest) (reply wire.AdminUsersReply, err error) {
+	if _, err := a.admin(ctx, request, &reply); err != nil {
+		return reply, err
+	}
+	if len(reply.Stopped) > 0 {
+		a.reportStopped(reply.Stopped)
+	}
+	if len(reply.Unconfirmed) > 0 {
+		err = errors.New(wire.UnconfirmedUsersText + resp.OneLine(strings.Join(reply.Unconfirmed, ", ")))
+	}
+	return reply, err
 }
 
 // reportStopped warns that the given nodes missed a change to the users because they are stopped.
@@ -133,16 +143,21 @@ func (a *app) printUsers(reply *wire.AdminUsersReply) error {
 func (a *app) reportUsers(ctx context.Context) {
 	var reply wire.AdminUsersReply
 	_, err := a.admin(ctx, wire.AdminRequest{Op: wire.AdminUsers}, &reply)
-	// The request fails at a router, for example, or for a user who only has write permission.
+	// The request fails, for example, for a user who only has write permission.
 	if err != nil {
 		reply.Summary = "see vega-client cluster users"
 		reply.Open = a.anonymous()
 	}
+	a.reportLogins("Users are not copied. This cluster's own users apply", &reply)
+}
+
+// reportLogins prints who can log in, after the given introduction.
+func (a *app) reportLogins(introduction string, reply *wire.AdminUsersReply) {
 	if a.json {
 		writeJSON(a.Err, map[string]any{"users": reply.Summary, "open": reply.Open})
 		return
 	}
-	a.notef("Users are not copied. This cluster's own users apply: %s", resp.OneLine(reply.Summary))
+	a.notef("%s: %s", introduction, resp.OneLine(reply.Summary))
 	if reply.Open {
 		a.note("warning: clients can use this data without a password; to require one, run: vega-client " +
 			"cluster users --set FILE")

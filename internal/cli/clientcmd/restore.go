@@ -21,8 +21,8 @@ import (
 
 // restoreFlags holds the flags of the restore command.
 type restoreFlags struct {
-	otherCluster, overwrite bool
-	concurrency             int
+	otherCluster, overwrite, replaceUsers bool
+	concurrency                           int
 }
 
 func (a *app) restoreCommand() *cobra.Command {
@@ -40,6 +40,11 @@ Two safety checks guard against mistakes. If the backup was taken from a differe
 must pass --into-other-cluster. If the cluster already contains entries, you must pass
 --overwrite, which replaces entries with the same key and leaves all others in place. The same
 applies to search indexes with the same name.
+
+The cluster keeps its own users unless you pass --replace-users, which replaces all of them with
+the backup's once the data is restored. That also brings back users and passwords that were
+revoked after the backup. Cluster settings are never changed; the commands that would apply the
+backup's are printed instead.
 
 DIR can also be an archive (see cluster settings archive). In that case, its latest state is
 first written to the temporary directory (TMPDIR).
@@ -61,6 +66,7 @@ command instead.
 		"restore even if the backup was taken from a different cluster")
 	cmd.Flags().BoolVar(&r.overwrite, "overwrite", false,
 		"restore even if the cluster is not empty, replacing entries with the same key")
+	cmd.Flags().BoolVar(&r.replaceUsers, "replace-users", false, "replace all users with the users in the backup")
 	cmd.Flags().IntVar(&r.concurrency, "concurrency", 8, "number of batches to write concurrently")
 	a.addTimelineFlag(cmd)
 	return cmd
@@ -68,8 +74,8 @@ command instead.
 
 // restore loads the backup or archive at dir into the cluster. Before writing anything, it runs the
 // safety checks and verifies every file. It then raises the cluster's key versions above those in
-// the backup, and restores the function libraries, the entries and the search indexes, in that
-// order.
+// the backup, and restores the function libraries, the entries, the search indexes and, on
+// request, the users, in that order. The users come last because they may revoke this client's login.
 func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	b, archived, err := a.openBackupOrArchive(ctx, dir)
 	if err != nil {
@@ -80,9 +86,15 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 		return err
 	}
 	if archived != nil {
-		// The safety checks need only the cluster ID, so run them before the expensive replay of
-		// the archive.
-		b = &backup.Backup{Manifest: backup.Manifest{ClusterID: archived.ClusterID}}
+		// The safety checks do not need the data, so run them before the expensive replay of the
+		// archive.
+		b = &backup.Backup{Manifest: backup.Manifest{ClusterID: archived.ClusterID, Setup: a.archivedSetup(archived)}}
+	}
+	setup := b.Setup
+	if r.replaceUsers {
+		if err := a.checkUsersReplaceable(ctx, setup); err != nil {
+			return err
+		}
 	}
 	if err := checkRestoreAllowed(ctx, db, b, r); err != nil {
 		return err
@@ -127,9 +139,9 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	} else if err != nil {
 		return err
 	}
-	// Do this before writing any entries, so that the notice appears even if the restore is
+	// Do this before writing any entries, so that the notices appear even if the restore is
 	// interrupted.
-	a.reportUsers(ctx)
+	a.reportSetup(ctx, setup, r.replaceUsers)
 	next, stop := iter.Pull2(b.All(ctx))
 	defer stop()
 	var p loader.Progress
@@ -164,6 +176,11 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	var gone int64
 	if count, err := db.Count(ctx, client.WithAllDatabases()); err == nil {
 		gone = max(p.Loaded.Load()-count, 0)
+	}
+	if r.replaceUsers {
+		if err := a.restoreUsers(ctx, setup); err != nil {
+			return fmt.Errorf("the data was restored, but replacing the users failed: %w", err)
+		}
 	}
 	return a.restoreSummary(dir, b.Libraries(), gone, &p, a.since(begin))
 }

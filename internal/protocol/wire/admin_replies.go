@@ -55,6 +55,17 @@ type AdminSettingsReply struct {
 	Settings []AdminSetting `json:"settings"`
 }
 
+// Values returns the value of each setting by key, or nil if r lists no settings.
+func (r *AdminSettingsReply) Values() (values map[string]string) {
+	for _, s := range r.Settings {
+		if values == nil {
+			values = map[string]string{}
+		}
+		values[s.Key] = s.Value
+	}
+	return values
+}
+
 // AdminUser describes a user. It does not include the password.
 type AdminUser struct {
 	Name  string `json:"name"`

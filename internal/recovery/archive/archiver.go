@@ -38,6 +38,7 @@ type Node interface {
 
 	FlushRequests() []changelog.Request
 	DumpFunctions(ctx context.Context) (revision uint64, dump func() []byte, err error)
+	Setup() (revision uint64, setup backup.Setup)
 }
 
 // Options configures an Archiver.

@@ -25,8 +25,8 @@
 // Once a second, each partition leader reads its node's change log and uploads the new records as a
 // single object. A new leader lists the existing objects and resumes after the last one. Because
 // all replicas hold the same records, it is harmless if uploads from an old and a new leader
-// overlap. The leader of partition 0 also uploads the function libraries and deletes expired
-// objects.
+// overlap. The leader of partition 0 also uploads the function libraries and, from cluster version
+// 7, the users and cluster settings. It deletes expired objects as well.
 //
 // Every server process additionally uploads a progress report once a second. For each partition
 // that the process leads, the report contains the last archived index, the log's timeline history,
@@ -35,14 +35,15 @@
 //
 // Every five seconds, each leader checks that the objects of its partition's newest restore point
 // still exist, and uploads a new base snapshot if any is missing. The leader of partition 0
-// likewise replaces a lost marker (the object that names the owning cluster) or lost function
-// libraries, and it reads the reports of all nodes (see survey.go).
+// likewise replaces a lost marker (the object that names the owning cluster) and lost libraries,
+// users or settings, and it reads the reports of all nodes (see survey.go).
 //
 // # Objects
 //
 //	cluster-ID.json                                       the marker: format, version, cluster_id, partitions, begun
 //	progress/PROCESS                                      a report, as JSON
 //	functions/REVISION-PROCESS                            the FUNCTION DUMP payload; empty if there are no libraries
+//	setup/REVISION-PROCESS                                a backup.Setup, as JSON
 //	requests/NODE-TIME-COUNT                              a list of changelog.Request, as JSON
 //	p00003/INDEX-ORIGIN.snap                              a base snapshot
 //	p00003/INDEX-ORIGIN-TIME-BYTES.base                   its [Base] descriptor, as JSON
@@ -74,5 +75,5 @@
 // of records, or more if it includes a single larger record. The periodic check detects missing
 // objects and truncated snapshots, but only Reader.Verify detects other corruption. A new base
 // snapshot that includes part of a cross-partition transaction becomes usable only after the other
-// partitions have uploaded their parts. Users and settings are not archived.
+// partitions have uploaded their parts. Only the newest users and settings can be restored.
 package archive

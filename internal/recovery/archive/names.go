@@ -22,6 +22,7 @@ import (
 
 const (
 	functionsDir = "functions"
+	setupDir     = "setup"
 	requestsDir  = "requests"
 	progressDir  = "progress"
 )

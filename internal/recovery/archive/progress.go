@@ -62,6 +62,7 @@ type report struct {
 	Started, Time int64        // in Unix ms
 	Heads         map[int]head // for the partitions that it leads or has led
 	Functions     string       // path of the last function libraries uploaded
+	Setup         string       `json:",omitempty"` // path of the last users and settings uploaded
 	VersionOffset wire.VersionOffset
 	// Rivals lists the processes that archived writes unknown to this process while it was running,
 	// each identified by the timeline that it chose at startup. Suppose that a copy of the cluster

@@ -3,11 +3,13 @@ package archive
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"sort"
 	"sync"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
@@ -380,22 +382,52 @@ func (r *Reader) OpenBase(_ context.Context, b changelog.BaseSnapshot) (snapshot
 
 // Functions returns the newest function libraries as a FUNCTION DUMP payload, or nil if there are
 // none.
-func (r *Reader) Functions(context.Context) (payload []byte, err error) {
-	paths := r.timeline.functions()
-	// The report from the leader of partition 0 is missing, so fall back to a listing.
-	if len(paths) == 0 {
-		stored, err := r.revisions()
-		if err != nil {
-			return nil, err
-		}
-		paths = newestRevision(stored)
-	}
-	err = fmt.Errorf("%s is missing, so the archive is %w", r.folder(functionsDir), backup.ErrCorrupt)
-	for i := 0; i < len(paths) && err != nil; i++ {
-		payload, err = r.get(paths[i])
+func (r *Reader) Functions(context.Context) ([]byte, error) {
+	payload, path, err := r.getNewest(functionsDir)
+	if path == "" && err == nil {
+		err = fmt.Errorf("%s is missing, so the archive is %w", r.folder(functionsDir), backup.ErrCorrupt)
 	}
 	if len(payload) == 0 {
 		return nil, err
 	}
 	return payload, nil
+}
+
+// Setup returns the newest users and cluster settings. It returns the zero Setup for an archive that
+// was written before cluster version 7.
+func (r *Reader) Setup() (setup backup.Setup, err error) {
+	text, path, err := r.getNewest(setupDir)
+	if err != nil || path == "" {
+		return setup, err
+	}
+	if json.Unmarshal(text, &setup) != nil {
+		return backup.Setup{}, r.errCorrupt(path)
+	}
+	// The object is uploaded only when it changes, but every report confirms it.
+	for _, report := range r.timeline.reports {
+		if at := time.UnixMilli(report.Time).UTC(); report.Setup == path && at.After(setup.Time) {
+			setup.Time = at
+		}
+	}
+	return setup, nil
+}
+
+// getNewest downloads the newest revision in functionsDir or setupDir. path is empty if there is
+// none.
+func (r *Reader) getNewest(dir string) (content []byte, path string, err error) {
+	paths := r.timeline.newest(dir)
+	// The report from the leader of partition 0 may be missing, so fall back to a listing.
+	if len(paths) == 0 {
+		paths, err = r.revisions(dir)
+		if err != nil {
+			return nil, "", err
+		}
+	}
+	for _, path = range newestRevision(paths) {
+		content, err = r.get(path)
+		if err == nil {
+			break
+		}
+	}
+	return content, path, err
 }

@@ -65,6 +65,8 @@ func (*idleNode) DumpFunctions(context.Context) (uint64, func() []byte, error) {
 	return 0, func() []byte { return nil }, nil
 }
 
+func (*idleNode) Setup() (uint64, backup.Setup) { return 0, backup.Setup{} }
+
 // countingFolder is a Folder that counts the requests that its operations would send to S3.
 type countingFolder struct {
 	backup.Folder

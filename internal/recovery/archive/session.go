@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -52,10 +53,9 @@ type session struct {
 	cancelSession context.CancelFunc
 	wg            sync.WaitGroup
 
-	// The path and size of the most recently uploaded function libraries. Only jobNode accesses
-	// these fields.
-	functions      string
-	functionsBytes int64
+	// The most recent uploads of the function libraries and of the users and settings. Only jobNode
+	// accesses these fields.
+	functions, setup storedRevision
 
 	rivals atomic.Pointer[[]changelog.Timeline] // processes that archived a different history
 
@@ -67,6 +67,13 @@ type session struct {
 	// buffer.
 	largeSemaphore chan struct{}
 	buffers        sync.Pool // holds *buffers
+}
+
+// storedRevision identifies an object in functionsDir or setupDir. The zero value means that the
+// object has yet to be uploaded.
+type storedRevision struct {
+	path  string
+	bytes int64
 }
 
 // serve runs a session for the given location until the setting changes, the archive's marker
@@ -210,8 +217,8 @@ func (s *session) changeLogEnd(partition int) (end changelog.End, confirmed bool
 }
 
 // startNodeJob starts the job that uploads the objects that belong to no partition: function
-// libraries, flush requests and the report. The job also periodically checks that the marker and
-// the libraries still exist.
+// libraries, users and settings, flush requests and the report. The job also periodically checks
+// that the first two and the marker still exist.
 func (s *session) startNodeJob() {
 	var requests string // path of the last upload
 	checkedAt := time.Now()
@@ -226,7 +233,8 @@ func (s *session) startNodeJob() {
 			}
 			checkedAt = time.Now()
 		}
-		if err := errors.Join(s.uploadFunctions(), s.uploadRequests(&requests), s.uploadReport()); err != nil {
+		err = errors.Join(s.uploadSetup(), s.uploadFunctions(), s.uploadRequests(&requests), s.uploadReport())
+		if err != nil {
 			return false, err
 		}
 		s.update(jobNode, func(j *job) {
@@ -239,19 +247,26 @@ func (s *session) startNodeJob() {
 }
 
 // checkNodeObjects cancels the session if the marker has disappeared. If the function libraries
-// have disappeared, it arranges for them to be uploaded again.
+// or the users and settings have disappeared, it arranges for them to be uploaded again.
 func (s *session) checkNodeObjects() error {
 	hasMarker, err := s.has(markerName(s.marker.ClusterID), s.marker.bytes)
 	if err == nil && !hasMarker {
 		s.cancelSession()
 		return s.ctx.Err()
 	}
-	if err != nil || s.functions == "" || !s.leads(0) {
+	if err != nil || !s.leads(0) {
 		return err
 	}
-	stored, err := s.has(s.functions, s.functionsBytes)
+	return errors.Join(s.forgetIfLost(&s.functions), s.forgetIfLost(&s.setup))
+}
+
+func (s *session) forgetIfLost(last *storedRevision) error {
+	if last.path == "" {
+		return nil
+	}
+	stored, err := s.has(last.path, last.bytes)
 	if err == nil && !stored {
-		s.functions = ""
+		*last = storedRevision{}
 	}
 	return err
 }
@@ -262,16 +277,35 @@ func (s *session) uploadFunctions() error {
 		return nil
 	}
 	revision, dump, err := s.node.DumpFunctions(s.ctx)
-	path := fmt.Sprintf("%s/%020d-%v", functionsDir, revision, s.process)
-	if err != nil || path == s.functions {
+	if err != nil {
 		return err
 	}
-	block := compression.EncodeBlock(nil, dump())
+	return s.uploadRevision(&s.functions, functionsDir, revision, dump)
+}
+
+// uploadSetup is like uploadFunctions, but uploads the users and the cluster settings.
+func (s *session) uploadSetup() error {
+	revision, setup := s.node.Setup()
+	if !s.leads(0) || setup.Users == "" {
+		return nil
+	}
+	return s.uploadRevision(&s.setup, setupDir, revision, func() []byte {
+		text, _ := json.Marshal(setup) // cannot fail with these field types
+		return text
+	})
+}
+
+// uploadRevision stores content in dir and updates last, unless last already is that revision.
+func (s *session) uploadRevision(last *storedRevision, dir string, revision uint64, content func() []byte) error {
+	path := fmt.Sprintf("%s/%020d-%v", dir, revision, s.process)
+	if path == last.path {
+		return nil
+	}
+	block := compression.EncodeBlock(nil, content())
 	if err := s.put(path, block); err != nil {
 		return err
 	}
-	s.functions = path
-	s.functionsBytes = int64(len(block) + checksumBytes)
+	*last = storedRevision{path, int64(len(block) + checksumBytes)}
 	return nil
 }
 
@@ -301,8 +335,8 @@ func (s *session) uploadRequests(uploaded *string) error {
 // only then does it reduce each job's lag, by copying job.pending to job.since.
 func (s *session) uploadReport() error {
 	r := report{
-		Process: s.node.Process(), Started: s.started, Time: s.node.Now(), Functions: s.functions, Rivals: *s.rivals.Load(),
-		VersionOffset: s.node.VersionOffset(),
+		Process: s.node.Process(), Started: s.started, Time: s.node.Now(), Rivals: *s.rivals.Load(),
+		Functions: s.functions.path, Setup: s.setup.path, VersionOffset: s.node.VersionOffset(),
 	}
 	s.mu.Lock()
 	r.Heads = maps.Clone(s.heads)

@@ -277,12 +277,12 @@ func (s store) partitions() (count int, err error) {
 	return count, err
 }
 
-// revisions returns the paths of all stored revisions of the function libraries, oldest first.
-func (s store) revisions() (paths []string, err error) {
-	names, err := s.folder(functionsDir).List()
+// revisions returns the paths of all revisions in functionsDir or setupDir, oldest first.
+func (s store) revisions(dir string) (paths []string, err error) {
+	names, err := s.folder(dir).List()
 	for _, name := range names {
 		if !isTemporary(name) {
-			paths = append(paths, functionsDir+"/"+name)
+			paths = append(paths, dir+"/"+name)
 		}
 	}
 	return paths, err

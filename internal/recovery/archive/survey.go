@@ -3,11 +3,10 @@ package archive
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 )
 
 // The survey is a periodic job in which the leader of partition 0 reads the progress reports that
@@ -112,20 +111,9 @@ func (s *surveyor) reportFork(own *timeline) error {
 	problem := fmt.Sprintf("it has forked: this cluster is on timeline %v, but node %s has uploaded "+
 		"timeline %v. If a copy of the cluster is running, stop it. To keep this cluster's timeline, run: "+
 		"vega-client backup choose %s %[1]v",
-		own.named.Timeline, other.Addr, other.Timeline, shellWord(s.root.String()))
+		own.named.Timeline, other.Addr, other.Timeline, backup.ShellWord(s.root.String()))
 	s.update(jobSurvey, func(j *job) { j.complete, j.problem = false, problem })
 	return errors.New(problem)
-}
-
-// shellWord quotes text, if necessary, so that a POSIX shell reads it as one literal word.
-func shellWord(text string) string {
-	isSpecial := func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("/:._-", r)
-	}
-	if !strings.ContainsFunc(text, isSpecial) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
 // removeOutdated deletes the reports that have not changed since the previous survey. Their

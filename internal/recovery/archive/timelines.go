@@ -126,25 +126,25 @@ func (t *timeline) endsOnSingleNode() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(t.heads)), func(h head) bool { return h.Single })
 }
 
-// functions returns the sorted paths of the newest revision of the function libraries. There may be
+// newest returns the sorted paths of the newest revision in functionsDir or setupDir. There may be
 // several, because every leader of partition 0 uploads its own copy.
-func (t *timeline) functions() (paths []string) {
+func (t *timeline) newest(dir string) (paths []string) {
 	for _, r := range t.reports {
-		paths = append(paths, r.Functions)
+		paths = append(paths, r.Functions, r.Setup)
 	}
-	return newestRevision(paths)
+	return newestRevision(slices.DeleteFunc(paths, func(path string) bool { return !strings.HasPrefix(path, dir) }))
 }
 
-// newestRevision filters paths down to the function libraries with the highest revision.
+// newestRevision filters paths down to those with the highest revision.
 func newestRevision(paths []string) []string {
 	slices.Sort(paths)
 	var revision string
 	if len(paths) > 0 {
-		// A path has the form functions/REVISION-PROCESS with a zero-padded revision, so the last
+		// A path has the form DIRECTORY/REVISION-PROCESS with a zero-padded revision, so the last
 		// one has the highest revision.
 		revision, _, _ = strings.Cut(paths[len(paths)-1], "-")
 	}
-	return slices.DeleteFunc(paths, func(path string) bool { return path == "" || !strings.HasPrefix(path, revision) })
+	return slices.DeleteFunc(paths, func(path string) bool { return !strings.HasPrefix(path, revision) })
 }
 
 // timelineEndingAt returns the timeline that ends with the group last, by merging in every group

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
@@ -54,14 +55,19 @@ func (s store) trim(ctx context.Context, t *timeline, reports []*report, horizon
 			}
 		}
 	}
-	revisions, err := s.revisions()
+	return errors.Join(s.trimRevisions(ctx, t, functionsDir), s.trimRevisions(ctx, t, setupDir))
+}
+
+// trimRevisions deletes the outdated objects in functionsDir or setupDir.
+func (s store) trimRevisions(ctx context.Context, t *timeline, dir string) error {
+	revisions, err := s.revisions(dir)
 	if err != nil {
 		return err
 	}
 	const spare = 1 // a reader may still need the previous revision
-	needed := t.functions()
+	needed := t.newest(dir)
 	oldest := slices.IndexFunc(revisions, func(path string) bool { return slices.Contains(needed, path) })
-	// Delete the function libraries that precede the oldest needed revision, except for the spare.
+	// Delete the objects that precede the oldest needed revision, except for the spare.
 	// If no needed revision is stored, the count is negative and nothing is deleted.
 	return forEach(ctx, oldest-spare, func(i int) error { return s.remove(revisions[i]) })
 }

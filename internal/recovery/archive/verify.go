@@ -148,7 +148,8 @@ func (r *Reader) Verify(ctx context.Context, progress func(backup.Progress)) (pr
 		done.Partitions++
 	}
 	_, err = r.Functions(ctx)
-	err = account(0, false, err)
+	_, setupErr := r.Setup()
+	err = errors.Join(account(0, false, err), account(0, false, setupErr))
 	return problems, err
 }
 

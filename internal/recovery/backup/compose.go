@@ -34,6 +34,7 @@ func Compose(dir Folder, clusterID string, partitions int, moment time.Time, o O
 	t.m = t.newManifest(&client.Topology{ClusterID: clusterID})
 	t.m.Partitions = partitions
 	t.m.Moment = moment.UTC()
+	t.m.Setup = o.Setup
 	return &Composer{t}, t.makeFolder()
 }
 

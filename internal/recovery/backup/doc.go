@@ -32,6 +32,7 @@
 //	                  bytes, sha256 and taken (a time)
 //	version_offset    the number added to log indexes to form key versions; omitted if 0
 //	functions         the function libraries, if any, as a base64 FUNCTION DUMP payload
+//	setup             the users and cluster settings, if they could be read; see [Setup]
 //
 // # Invariants
 //
@@ -64,6 +65,5 @@
 //
 // # Limitations
 //
-// A backup does not include client sessions, cluster settings or users. Incremental backups are not
-// supported.
+// A backup does not include client sessions. Incremental backups are not supported.
 package backup

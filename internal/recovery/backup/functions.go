@@ -22,7 +22,7 @@ func (m *Manifest) Libraries() int { return len(m.LibrarySources()) }
 // have been copied, so that the backup includes every function that wrote any of its entries,
 // unless the function has since been deleted.
 func (t *taker) addFunctions(ctx context.Context) error {
-	payload, err := t.dumpFunctions(ctx)
+	payload, err := t.readMeta(ctx, func() ([]byte, error) { return doFunctionCommand(ctx, t.db, "FUNCTION", "DUMP") })
 	var sources [][]byte
 	if err == nil {
 		sources, err = rdb.RestoreLibraries(payload)
@@ -38,14 +38,15 @@ func (t *taker) addFunctions(ctx context.Context) error {
 	return nil
 }
 
-// dumpFunctions runs FUNCTION DUMP. It retries for up to Options.RetryTimeout, because the meta
-// group, the Raft group that stores the libraries, may be in the middle of an election.
-func (t *taker) dumpFunctions(ctx context.Context) ([]byte, error) {
+// readMeta calls read, which needs the meta group, the Raft group that stores the libraries, users
+// and settings. It retries for up to Options.RetryTimeout, because that group may be in the middle of
+// an election.
+func (t *taker) readMeta(ctx context.Context, read func() ([]byte, error)) ([]byte, error) {
 	begun := t.o.Now()
 	var pause backoff.Pause
 	for {
-		payload, err := doFunctionCommand(ctx, t.db, "FUNCTION", "DUMP")
-		final := err == nil || errors.Is(err, client.ErrPermission) || errors.Is(err, client.ErrClusterReplaced)
+		payload, err := read()
+		final := err == nil || isDenied(err) || errors.Is(err, client.ErrClusterReplaced)
 		if final || t.o.Now().Sub(begun) > t.o.RetryTimeout || !pause.Sleep(ctx, retryBackoff) {
 			return payload, err
 		}

@@ -95,6 +95,8 @@ type Manifest struct {
 	VersionOffset wire.VersionOffset `json:"version_offset,omitempty"`
 	// Functions holds the function libraries as a FUNCTION DUMP payload, or nil if there are none.
 	Functions []byte `json:"functions,omitempty"`
+	// Setup holds the users and the cluster settings, if the backup has them.
+	Setup Setup `json:"setup,omitzero"`
 }
 
 var (

@@ -25,6 +25,9 @@ func Stream(ctx context.Context, db Cluster, out io.Writer, o Options) (*Manifes
 	_, err := t.withoutFolder(ctx, func(ctx context.Context, partition int) (*File, error) {
 		return t.stream(ctx, archive, partition)
 	})
+	if err == nil {
+		t.m.Setup, err = t.readSetup(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}

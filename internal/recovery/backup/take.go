@@ -20,6 +20,7 @@ type Cluster interface {
 	Topology(ctx context.Context) (client.Topology, error)
 	nodeclient.Holder
 	DoRaw(ctx context.Context, args [][]byte, readOnly bool, respVersion int, opts ...client.Option) ([]byte, error)
+	Admin(ctx context.Context, request []byte, opts ...client.Option) ([]byte, error)
 }
 
 // Progress reports how far a backup or verification has advanced.
@@ -44,6 +45,8 @@ type Options struct {
 	SkipExpired bool
 	// Program is the name and version of the calling tool, which is recorded in the manifest.
 	Program string
+	// Setup is the setup that Compose stores. Take reads it from the cluster instead.
+	Setup Setup
 	// Progress is called after each downloaded piece. Calls are never concurrent.
 	Progress func(Progress)
 	// Skipped is called for each backup that TakeNext keeps because it cannot read the manifest.
@@ -66,7 +69,11 @@ func Take(ctx context.Context, db Cluster, dir Folder, o Options) (*Manifest, er
 	if err := t.atOneMoment(ctx, t.receiveAll); err != nil {
 		return nil, t.giveUp(ctx, err)
 	}
-	if err := t.addFunctions(ctx); err != nil {
+	err := t.addFunctions(ctx)
+	if err == nil {
+		t.m.Setup, err = t.readSetup(ctx)
+	}
+	if err != nil {
 		return nil, errors.Join(err, t.m.write(t.dir, partialName))
 	}
 	return t.finish()

@@ -77,5 +77,5 @@
 // # Limitations
 //
 // The change log does not include function libraries, users or settings. The resulting backup
-// contains the newest libraries.
+// contains the newest libraries, and the setup that the caller passes in backup.Options.
 package undo

@@ -67,6 +67,8 @@ func servedByProxy(req *wire.Request) bool {
 	switch r.Op {
 	case wire.AdminRestore, wire.AdminVerify, wire.AdminStatus, wire.AdminSlow, wire.AdminMute:
 		return true
+	case wire.AdminUsers, wire.AdminSettings: // a backup contains them
+		return r.Reads()
 	}
 	return false
 }

@@ -25,6 +25,12 @@ type Source struct {
 	Bytes     int64
 	Libraries [][]byte // source code of the function libraries
 	Versions  wire.VersionMark
+
+	// Users and Settings are for the new cluster's first state; Run does not use them. If Users is
+	// empty, the node's own users apply. Settings omits the settings that keep their defaults, and is
+	// nil if the source has none.
+	Users    string
+	Settings map[string]string
 }
 
 // entrySizes adds up the sizes of a backup's entries. A backup is restored completely or not at all,

@@ -61,16 +61,11 @@ type importRun struct {
 	needs   needs
 }
 
-// Result is the part of an import that is not stored in the tables.
-type Result struct {
-	Libraries [][]byte // source code of the function libraries
-	// VersionOffset places the new cluster's key versions above those that clients may have seen.
-	VersionOffset wire.VersionOffset
-}
-
 // Run fills a new node's tables with the keys from src, which is a backup or an RDB file, and
-// closes src. After an error, the tables may contain some of the keys.
-func Run(ctx context.Context, src *Source, o Options) (result Result, err error) {
+// closes src. For an RDB file, it also fills in src.Libraries. The returned offset places the new
+// cluster's key versions above those that clients may have seen. After an error, the tables may
+// contain some of the keys.
+func Run(ctx context.Context, src *Source, o Options) (offset wire.VersionOffset, err error) {
 	start := time.Now()
 	o.Databases = max(o.Databases, database.Low)
 	o.MaxValueBytes = cmp.Or(o.MaxValueBytes, command.MaxValueBytes)
@@ -81,14 +76,13 @@ func Run(ctx context.Context, src *Source, o Options) (result Result, err error)
 	}
 	keys, err := read(ctx, src)
 	if err == nil {
-		result.Libraries = src.Libraries
-		result.VersionOffset, err = src.Versions.NextOffset(time.UnixMilli(o.Now))
+		offset, err = src.Versions.NextOffset(time.UnixMilli(o.Now))
 	}
 	if err != nil {
-		return Result{}, fmt.Errorf("import %s: %w", o.Name, err)
+		return 0, fmt.Errorf("import %s: %w", o.Name, err)
 	}
 	o.Logger.Info("imported", "file", o.Name, "keys", keys, "took", time.Since(start).Round(time.Millisecond))
-	return result, nil
+	return offset, nil
 }
 
 // readRDB stores the keys of a Redis or Valkey RDB file, fills in src.Libraries and src.Versions

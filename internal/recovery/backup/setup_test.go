@@ -1,4 +1,4 @@
-package archive
+package backup
 
 import "testing"
 
@@ -7,9 +7,10 @@ func TestShellWord_KeepsALocationLiteral(t *testing.T) {
 		"s3://my-bucket/vegadb_1.x": "s3://my-bucket/vegadb_1.x",
 		"/my backups/$(id);*":       `'/my backups/$(id);*'`,
 		"/ann's":                    `'/ann'\''s'`,
+		"":                          `''`,
 	} {
-		if got := shellWord(text); got != want {
-			t.Errorf("shellWord(%q) = %s, want %s", text, got, want)
+		if got := ShellWord(text); got != want {
+			t.Errorf("ShellWord(%q) = %s, want %s", text, got, want)
 		}
 	}
 }
