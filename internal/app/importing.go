@@ -51,7 +51,7 @@ func (n *Node) importOpener() func(context.Context) (importer.Source, error) {
 			return src.Source, nil
 		}
 		src.Users, err = n.importUsers(ctx, src.setup, src.setupErr)
-		if err == nil {
+		if err == nil && src.setupErr == nil {
 			src.Settings = n.importSettings(src.setup, partitions)
 		}
 		return src.Source, err

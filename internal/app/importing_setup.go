@@ -31,7 +31,7 @@ func (n *Node) importUsers(ctx context.Context, setup backup.Setup, unreadable e
 	case unreadable != nil && !hasOwn:
 		return "", fmt.Errorf(advice, unreadable)
 	case unreadable != nil:
-		n.logger.Warn("users are not imported, because they cannot be read", "err", unreadable)
+		n.logger.Warn("users and cluster settings are not imported, because they cannot be read", "err", unreadable)
 		return "", nil
 	case setup.Users == "":
 		n.logger.Warn("users are not imported, because the source contains none; create them again")

@@ -78,6 +78,9 @@ func TestArchive_StreamedBackupSurvivesLeaderChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkEntries(t, contents(t, open(t, fs, "/b")), want)
+	if setup := open(t, fs, "/b").Setup; setup.Users == "" || setup.Settings == nil {
+		t.Errorf("the streamed backup has the setup %+v, want users and settings", setup)
+	}
 
 	// Ignore the error, because tar does not notice a truncation between two files.
 	_ = extract(t, bytes.NewReader(data[:len(data)*9/10]), fs, "/cut")

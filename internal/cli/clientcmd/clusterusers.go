@@ -138,8 +138,8 @@ func (a *app) printUsers(reply *wire.AdminUsersReply) error {
 }
 
 // reportUsers tells the operator which users can access the data after a restore or on a standby.
-// This matters because users are not copied with the data, so data that was protected by passwords
-// at its source may now be open. The data has been copied either way, so reportUsers never fails.
+// This matters because the users were not copied with the data, so data that was protected by
+// passwords at its source may now be open. The data is copied either way, so reportUsers never fails.
 func (a *app) reportUsers(ctx context.Context) {
 	var reply wire.AdminUsersReply
 	_, err := a.admin(ctx, wire.AdminRequest{Op: wire.AdminUsers}, &reply)

@@ -17,9 +17,12 @@ import (
 // checkUsersReplaceable returns an error if --replace-users is certain to fail.
 func (a *app) checkUsersReplaceable(ctx context.Context, setup backup.Setup) error {
 	if setup.Users == "" {
-		return rejected("the backup contains no users", "nothing was written; omit --replace-users")
+		return rejected("the backup provides no users", "nothing was written; omit --replace-users")
 	}
-	_, err := a.requestUsers(ctx, wire.AdminRequest{Op: wire.AdminUsers})
+	reply, err := a.requestUsers(ctx, wire.AdminRequest{Op: wire.AdminUsers})
+	if reply.Open {
+		a.warnf("clients can use the data without a password until the users are replaced, at the end")
+	}
 	return err
 }
 
@@ -30,7 +33,7 @@ func (a *app) reportSetup(ctx context.Context, setup backup.Setup, replaceUsers 
 	}
 	switch {
 	case setup.Users == "":
-		a.informf("The backup contains no users and no cluster settings.")
+		a.informf("The backup provides no users and no cluster settings.")
 	case !replaceUsers:
 		a.informf("The backup contains the users as of %s; --replace-users restores them.", dateOf(setup))
 	}

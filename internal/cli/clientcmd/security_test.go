@@ -187,8 +187,8 @@ func selfSigned(t testing.TB, dir string) (certFile, keyFile string) {
 	return certFile, keyFile
 }
 
-// Users are not copied with the data, so restore, promote and --import must report which users
-// apply, and warn if the data is now accessible without a password.
+// A restore and a standby do not copy users by default, so they must report which users apply. They
+// and --import must warn if the data is now accessible without a password.
 func TestRestoreAndPromote_ReportWhichUsersApply(t *testing.T) {
 	for password, want := range map[string]string{
 		"":  "~apply: default (no password)\nwarning: clients can use this data without a password",
@@ -221,7 +221,7 @@ func TestRestoreAndPromote_ReportWhichUsersApply(t *testing.T) {
 			c.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		}))
 		warned := strings.Contains(log.String(), "without a password")
-		if !strings.Contains(log.String(), "users are not imported") || warned != (password == "") {
+		if !strings.Contains(log.String(), "users=default") || warned != (password == "") {
 			t.Errorf("--import logged %s, want a notice about users, and a warning only if "+
 				"there is no password", &log)
 		}

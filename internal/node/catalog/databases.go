@@ -57,7 +57,7 @@ func (d *Databases) Start(setting int) error {
 			count = max(count, db+1)
 		}
 	}
-	if count > setting && !d.Partitions.Clustered() {
+	if count > max(setting, d.limit.Count()) && !d.Partitions.Clustered() {
 		d.Logger.Warn("using more databases than the databases setting asks for, because a higher one has keys",
 			"setting", setting, "databases", count)
 	}

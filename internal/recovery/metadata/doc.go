@@ -11,5 +11,5 @@
 //
 // Backups, the archive and standbys copy whole partitions, which contain the index definitions as
 // hidden keys, and they store the libraries next to the partitions. Users and settings are not
-// part of a Set, because they belong to the servers: see docs/backups.md.
+// part of a Set, because only backups and archives carry them: see backup.Setup.
 package metadata

@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
 // This file handles the operational requests of the native binary protocol: ADMIN (cluster
@@ -31,6 +34,12 @@ func serveAdmin(s *frontEnd, req *wire.Request) error {
 	// The reply may contain key names, which are removed unless the user may list all keys (the
 	// empty prefix).
 	maySeeKeys := user.MayOnPrefix(auth.Scan, nil)
+	// A client that replaces the users receives the reply, even if that revokes its own login.
+	var r wire.AdminRequest
+	replacesUsers := r.Decode(body) == nil && r.Document != ""
+	if replacesUsers {
+		s.conn.Login.SetChangingUsers(true)
+	}
 	pending := s.async(func(ctx context.Context, w *resp.Writer) (err error) {
 		w.Buf, err = s.shared.Admin.Execute(ctx, user, body)
 		if err == nil && !maySeeKeys {
@@ -42,6 +51,15 @@ func serveAdmin(s *frontEnd, req *wire.Request) error {
 		return err
 	})
 	pending.Reply.Waited = isTop(req) // the time that it spends measuring does not count as latency
+	if replacesUsers {
+		pending.Then = func() {
+			revoked := s.shared.Access.CloseRevoked(s.conn)
+			s.conn.Login.SetChangingUsers(false)
+			if revoked {
+				s.conn.Fail(metrics.ClosedKilled, errors.New(session.Revoked))
+			}
+		}
+	}
 	return nil
 }
 
@@ -55,7 +73,7 @@ func isTop(req *wire.Request) bool {
 // servedByProxy reports whether req is one of the operational requests that are also available on a
 // proxied connection, such as one to a router, which presents the cluster as a single server. These
 // let a client back up, restore and verify data, read the results in the cluster status, mute its
-// checks, and list slow requests and the busiest clients.
+// checks, and list users, settings, slow requests and the busiest clients.
 func servedByProxy(req *wire.Request) bool {
 	if req.Op == wire.OpBackup || isTop(req) {
 		return true
