@@ -35,7 +35,8 @@ type Settings = config.Server
 type Config struct {
 	Settings
 	// Import optionally names a backup, an archive, or a Redis or Valkey snapshot file from which
-	// the node loads its initial data. It requires a new data directory.
+	// the node loads its initial data. It requires a new data directory. A backup or an archive also
+	// supplies the users and cluster settings, unless the node has its own.
 	Import string
 	// ImportTimeline selects the timeline to import when Import names an archive whose history has
 	// forked. If a choice is required, the error returned by Start lists the available timelines.
