@@ -66,7 +66,10 @@ func (n *Node) writeRDB(ctx context.Context, w *rdb.Writer, withEntries bool) er
 
 // sendRDB implements server.Options.WriteRDB.
 func (n *Node) sendRDB(ctx context.Context, w io.Writer, withEntries bool) error {
-	return n.writeRDB(ctx, rdb.NewWriter(w), withEntries)
+	out := rdb.NewWriter(w)
+	_, cluster := n.node.Identity()
+	out.AddOrigin(rdb.Origin{Cluster: cluster, UnixMs: time.Now().UnixMilli()})
+	return n.writeRDB(ctx, out, withEntries)
 }
 
 // newDumpFile returns Redis's snapshot file, or nil if the node does not keep one.
@@ -74,9 +77,11 @@ func (n *Node) newDumpFile() *dumpfile.File {
 	if n.cfg.DumpFile == nil {
 		return nil
 	}
-	id, _ := n.node.Identity()
+	id, cluster := n.node.Identity()
 	return dumpfile.New(*n.cfg.DumpFile, dumpfile.Node{
 		ID:        id,
+		Cluster:   cluster,
+		Store:     func(last dumpfile.LastSave) error { return n.node.StoreLastSave(last) },
 		Snapshots: n.node.Snapshots(),
 		Clustered: n.node.Clustered(),
 		Export:    func(ctx context.Context, w *rdb.Writer) error { return n.writeRDB(ctx, w, true) },

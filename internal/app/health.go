@@ -27,6 +27,7 @@ func (n *Node) addNodeProbes() {
 	front := reporting.FrontEnd{Paused: n.server.Paused, BufferRejections: &n.server.Buffers.Rejections}
 	n.monitor.Add(n.node.Status().WriteProbe(front))
 	n.monitor.Add(n.node.Status().EventProbe())
+	n.monitor.Add(n.probeDumpFile)
 	n.monitor.Add(n.archiveProbe())
 	n.monitor.Add(n.probeIsolation)
 	n.monitor.Add(n.node.PartitionSet().Limiter.Probe)
@@ -52,6 +53,17 @@ func (p *ports) clientProbe() health.Probe {
 			s.Raise(health.LoginsLockedOut, "has rejected %s from addresses that failed too often",
 				status.CountOf(n, "login")).Measured(float64(n), "logins")
 		}
+	}
+}
+
+// probeDumpFile reports that Redis's snapshot file cannot be saved. A cluster member never saves it.
+func (n *Node) probeDumpFile(s *health.Sample) {
+	// EventProbe raises the same finding if the node's own snapshots fail.
+	if n.dumpFile == nil || n.dumpFile.Clustered || n.node.Snapshots().Status().LastError != "" {
+		return
+	}
+	if failure := n.dumpFile.Status().LastError; failure != "" {
+		s.Raise(health.SnapshotsFailing, "cannot save %s: %s", n.dumpFile.Path, failure)
 	}
 }
 

@@ -209,6 +209,9 @@ func (n *Node) StoreIndexRecord(record any) error {
 	return n.dir.Store(datadir.IndexesFile, record)
 }
 
+// StoreLastSave replaces the contents of datadir.SavedFile. The node must have a data directory.
+func (n *Node) StoreLastSave(record any) error { return n.dir.Store(datadir.SavedFile, record) }
+
 // PartitionSet returns the partitions, together with the components that read and write them.
 func (n *Node) PartitionSet() *partition.Set { return n.set }
 

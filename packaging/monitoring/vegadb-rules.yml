@@ -356,8 +356,8 @@ groups:
         for: 0s
         labels: {severity: ticket}
         annotations:
-          summary: "{{ or $labels.server $labels.job }}: A node's latest snapshot has failed."
-          description: "Nothing fails yet, but the log keeps growing, and restarts take longer. Fix the error, and take a snapshot."
+          summary: "{{ or $labels.server $labels.job }}: A node's latest snapshot, or its latest save of dump.rdb, has failed."
+          description: "Nothing fails yet, but the log keeps growing, or backup jobs copy an old dump.rdb. Fix the error, and take a snapshot."
           runbook: docs/runbook.md#snapshots-failing
       - alert: VegaDBArchiveGap
         expr: max by (job, server) (vegadb_health{check="archive-gap"}) > 0

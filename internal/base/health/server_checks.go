@@ -127,8 +127,8 @@ var serverChecks = []Check{
 	},
 	{
 		Code: SnapshotsFailing, Severity: Warning,
-		Condition: "A node's latest snapshot has failed.",
-		Effect:    "Nothing fails yet, but the log keeps growing, and restarts take longer.",
+		Condition: "A node's latest snapshot, or its latest save of dump.rdb, has failed.",
+		Effect:    "Nothing fails yet, but the log keeps growing, or backup jobs copy an old dump.rdb.",
 		Remedy:    "Fix the error, and take a snapshot.",
 	},
 	{

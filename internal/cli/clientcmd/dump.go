@@ -18,6 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/nodeclient"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/recovery/backup"
 	"github.com/prakashpandey/vegadb/internal/recovery/metadata"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
@@ -176,8 +178,17 @@ func (a *app) dumpOnce(ctx context.Context, name string, file *vfs.Output, f loa
 	if err != nil {
 		return err
 	}
-	if file := out.Snapshot(); file != nil && !flags.live { // only a live scan can repeat a key
-		file.ExpectDistinctKeys()
+	if snapshot := out.Snapshot(); snapshot != nil {
+		// A server that finds the file in place of its dump.rdb must be able to recognize it.
+		topology, err := db.Topology(ctx)
+		if err != nil {
+			return errors.Join(err, out.Abort())
+		}
+		offer, _ := nodeclient.Of(db).Offer()
+		snapshot.AddOrigin(rdb.Origin{Cluster: topology.ClusterID, UnixMs: int64(offer.ClockMs)})
+		if !flags.live { // only a live scan can repeat a key
+			snapshot.ExpectDistinctKeys()
+		}
 	}
 	begin := a.Now()
 	n, meta, err := a.dumpEntries(ctx, db, out, flags, total)

@@ -40,6 +40,8 @@ type Result struct {
 	// These fields locate Redis's data files. Dir is empty unless a directive sets it, and the
 	// other names are relative to Dir.
 	Dir, SnapshotFile, AppendFile, AppendDir string
+	// AppendOnly reports whether Redis would load the append-only files instead of the snapshot.
+	AppendOnly bool
 
 	// OnInterrupt and OnTerminate hold the lowercase options of SHUTDOWN, such as "nosave", that
 	// apply when the server receives SIGINT or SIGTERM.
@@ -316,6 +318,7 @@ func (c *converter) convertDurability() {
 	c.AppendFile = c.fileName("appendfilename", "appendonly.aof")
 	c.AppendDir = c.fileName("appenddirname", "appendonlydir")
 	aofLine, hasLog := c.boolValue("appendonly", "no")
+	c.AppendOnly = hasLog
 	saves := c.all("save")
 	schedule := c.schedule(saves)
 	c.OnInterrupt = c.shutdownOptions("shutdown-on-sigint")

@@ -3,9 +3,15 @@
 package servercmd
 
 import (
+	"bufio"
+	"bytes"
 	"fmt"
+	"io"
+	"net"
+	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"sync"
@@ -14,13 +20,15 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
 // noSchedule makes a durable server write the file only when a client asks for it.
-const noSchedule = "--save --appendonly yes"
+const noSchedule = "--save --appendonly yes --shutdown-on-sigterm nosave"
 
 // takenOver returns a volume in which a server has imported k = old and then set k to new.
 func takenOver(t *testing.T) testVolume {
@@ -110,14 +118,14 @@ func TestDumpFile_IsWrittenOnlyWhereRedisWouldBeExpected(t *testing.T) {
 		refreshed    bool
 	}{
 		{old, "", "", "reply OK", true},
-		{old, export, "--data-dir DIR/vega-data", "reply OK", true},
+		{old, "", "--data-dir DIR/vega-data", "reply OK", true},
 		{old, "", "--in-memory", "reply OK", true},
 		{old, "", peers, "a cluster member does not write this file, so it holds old data", false},
 		{old, snapshot("odd", library), "", "is new or has changed", false},
 		{"", "", "--dir DIR", "reply OK", true},
 		{"", "", "--dbfilename dump.rdb", "reply OK", true},
-		{"", export, "", "reply OK", false},
-		{"", export, "--dir DIR", "reply OK", true},
+		{"", "", "", "reply OK", false},
+		{"", export, "--dir DIR", "was exported from other data", false},
 	} {
 		v := newVolume(t)
 		if test.first != "" {
@@ -136,9 +144,8 @@ func TestDumpFile_IsWrittenOnlyWhereRedisWouldBeExpected(t *testing.T) {
 	}
 }
 
-// The expectations match Redis 8.8. Each server has set k to "unsaved" before it gets the commands,
-// and then receives SIGTERM.
-func TestDumpFile_IsWrittenAtShutdownWhenRedisWouldWriteIt(t *testing.T) {
+// Each server has set k to "unsaved" before it gets the commands, and then receives SIGTERM.
+func TestDumpFile_IsWrittenAtShutdownUnlessDataMayBeDiscarded(t *testing.T) {
 	for _, test := range []struct {
 		args, commands string
 		written        bool
@@ -146,9 +153,10 @@ func TestDumpFile_IsWrittenAtShutdownWhenRedisWouldWriteIt(t *testing.T) {
 		{"--dir DIR", "PING", true},
 		{"--dir DIR", "SHUTDOWN", true},
 		{"--dir DIR", "SHUTDOWN NOSAVE", false},
-		{"--dir DIR", `CONFIG SET save ""`, false},
+		{"--dir DIR", `CONFIG SET save ""`, true},
 		{"--shutdown-on-sigterm nosave", "PING", false},
-		{"--save --appendonly yes", "PING", false},
+		{"--save --appendonly yes", "PING", true},
+		{"--save --appendonly yes", "SHUTDOWN NOSAVE", false},
 		{"--save", "SHUTDOWN", false},
 		{"--save", "SHUTDOWN SAVE", true},
 		{"--save", `CONFIG SET save "900 1"`, true},
@@ -200,7 +208,7 @@ func TestDumpFile_FollowsTheScheduleAndFlushAll(t *testing.T) {
 		c.Want("+OK", "SET", "k", "sixth")
 		return "done"
 	})
-	if !strings.HasPrefix(got, "exit 1,") || !strings.Contains(got, "the RDB file holds old data") {
+	if !strings.HasPrefix(got, "exit 1,") || !strings.Contains(got, "Redis would find old data") {
 		t.Errorf("SIGTERM with a full disk: got %s, want exit code 1 and the reason", got)
 	}
 	full.Store(false)
@@ -266,6 +274,9 @@ func TestDumpFile_SurvivesACrashAtEveryStep(t *testing.T) {
 	for step, saved := int64(0), false; !saved && !t.Failed(); step++ {
 		v := newVolume(t)
 		v.write("dump.rdb", old, 0)
+		v.write("appendonly.aof", "*single", -60)
+		v.write("appendonlydir/appendonly.aof.1.incr.aof", "*part", -60)
+		v.write("appendonlydir/appendonly.aof.manifest", "manifest", -60)
 		var steps atomic.Int64
 		crashing := v
 		crashing.fs = vfs.Inject(v.fs, func(op vfs.Op) error {
@@ -274,19 +285,21 @@ func TestDumpFile_SurvivesACrashAtEveryStep(t *testing.T) {
 			}
 			return nil
 		})
-		crashing.session(noSchedule, func(c *resptest.Client) {
+		got := crashing.run("--save --appendonly yes", func(addr string) string {
+			c := resptest.Dial(t, addr)
+			defer c.Close()
 			c.Do("SET", "k", "new")
-			saved = c.Do("SAVE") == "+OK\r\n"
-			if !saved {
+			if c.Do("SAVE") != "+OK\r\n" {
 				awaitInfo(t, c, "rdb_last_bgsave_status:err")
 				c.Want(int(savedAt.Unix()), "LASTSAVE")
 			}
-			c.Do("SET", "k", "newer")
+			return c.Do("SET", "k", "newer")
 		})
+		saved = strings.HasPrefix(got, "exit 0")
 		if file := v.read("dump.rdb"); file != old {
 			restored := newVolume(t)
 			restored.write("dump.rdb", file, 0)
-			restored.expect("", "GET k", "reply new,")
+			restored.expect("", "GET k", "reply new")
 		}
 		v.session("", func(c *resptest.Client) {
 			c.WantWords("newer", "GET", "k")
@@ -295,7 +308,146 @@ func TestDumpFile_SurvivesACrashAtEveryStep(t *testing.T) {
 		if v.read("dump.rdb.imported-*") != old || v.read("temp-*") != "" {
 			t.Errorf("step %d: want one copy of the original and no temporary file", step)
 		}
+		if kept := v.read("*.aof.imported-*") + v.read("*/*.imported-*"); kept != "*single*partmanifest" {
+			t.Errorf("step %d: the kept files hold %q, want Redis's append-only files", step, kept)
+		}
+		if v.read("appendonly.aof") != v.read("dump.rdb") || v.read("*/*.manifest") != "" {
+			t.Errorf("step %d: want a copy of dump.rdb as the only append-only file", step)
+		}
 	}
+}
+
+// Redis reads either dump.rdb or the append-only files, so neither may hold old data.
+func TestDumpFile_LeavesRedisNoOutdatedAppendOnlyFile(t *testing.T) {
+	v := takenOver(t)
+	v.expect("--save --appendonly yes", "SET k newer", "exit 0")
+	if file := v.read("appendonly.aof"); !strings.Contains(file, "newer") || file != v.read("dump.rdb") {
+		t.Errorf("appendonly.aof = %q, want a copy of the current dump.rdb", file)
+	}
+	v.session("", func(c *resptest.Client) {
+		suite.Eventually(t, "the copy is unusable while the server runs", func() bool {
+			return !strings.Contains(v.read("appendonly.aof"), "newer")
+		})
+		c.Do("SET", "k", "newest")
+	})
+	if !strings.Contains(v.read("appendonly.aof"), "newest") || v.read("*.aof.imported-*") != "" {
+		t.Error("want the second shutdown to replace the copy")
+	}
+
+	onlyCopy := newVolume(t)
+	onlyCopy.write("appendonly.aof", v.read("appendonly.aof"), 0)
+	onlyCopy.expect("--appendonly yes", "PING", "may have writes")
+
+	// The files of a Redis server that runs in the same directory must stay where they are.
+	const part = "appendonlydir/appendonly.aof.1.incr.aof"
+	got := v.run("", func(string) string {
+		v.write(part, "*1", 0)
+		return ""
+	})
+	if !strings.HasPrefix(got, "exit 1") || v.read(part) != "*1" {
+		t.Errorf("shutdown next to a new append-only file: got %s, want exit code 1 and an intact file", got)
+	}
+}
+
+// download returns the file that redis-cli --rdb would write.
+func download(t *testing.T, addr string) string {
+	link, err := (&redis.Server{Address: addr}).Dial(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer link.Close()
+	if _, err := link.Do("REPLCONF", "capa", "eof", "rdb-only", "1"); err != nil {
+		t.Fatal(err)
+	}
+	fmt.Fprint(link.Conn, "SYNC\r\n")
+	in := bufio.NewReader(link.Conn)
+	header := ""
+	for header == "" && err == nil {
+		header, err = in.ReadString('\n')
+		header = strings.TrimSpace(header)
+	}
+	var file []byte
+	for mark := []byte(strings.TrimPrefix(header, "$EOF:")); err == nil; {
+		if whole, found := bytes.CutSuffix(file, mark); found {
+			return string(whole)
+		}
+		var b byte
+		b, err = in.ReadByte()
+		file = append(file, b)
+	}
+	t.Fatalf("SYNC: %v after %q", err, header)
+	return ""
+}
+
+func TestDumpFile_RestoredFileIsNeitherIgnoredNorOverwritten(t *testing.T) {
+	other := newVolume(t)
+	v := takenOver(t)
+	var olderSave, olderExport, newerExport string
+	v.run(noSchedule, func(addr string) string {
+		send(t, addr, "SAVE")
+		olderSave = v.read("dump.rdb")
+		olderExport = download(t, addr)
+		send(t, addr, "SET k newer")
+		send(t, addr, "SAVE")
+		newerExport = download(t, addr)
+		return ""
+	})
+	other.expect("--dir DIR", "SET k other", "exit 0")
+	for _, test := range []struct{ file, reason string }{
+		{olderSave, "is older than VegaDB's last save"},
+		{olderExport, "is older than VegaDB's last save"},
+		{snapshot("old", library), "is older than VegaDB's last save"}, // the imported file
+		{other.read("dump.rdb"), "was exported from other data"},
+	} {
+		v.write("dump.rdb", test.file, 0)
+		v.expect("", "PING", test.reason)
+		v.write("dump.rdb", newerExport, 0)
+		v.session(noSchedule, func(c *resptest.Client) {
+			v.write("dump.rdb", test.file, 0)
+			if reply := c.Do("SAVE"); !strings.Contains(reply, test.reason) || v.read("dump.rdb") != test.file {
+				t.Errorf("SAVE = %q, want an error with %q and an intact file", reply, test.reason)
+			}
+		})
+	}
+
+	// A directory from release 0.6.0 has no record, so its file is accepted, but a copy is kept.
+	if err := os.Remove(filepath.Join(v.dir, "vega-data", datadir.SavedFile)); err != nil {
+		t.Fatal(err)
+	}
+	v.expect("", "GET k", "exit 0, reply newer")
+	if !strings.Contains(v.read("dump.rdb.imported-*"), other.read("dump.rdb")) {
+		t.Error("the file that was found after the upgrade has not been kept")
+	}
+
+	v.write("dump.rdb", olderSave, 0)
+	if err := os.RemoveAll(filepath.Join(v.dir, "vega-data")); err != nil {
+		t.Fatal(err)
+	}
+	v.expect("--appendonly yes", "GET k", "exit 0, reply new,")
+}
+
+func TestDumpFile_FailingSaveRaisesAFinding(t *testing.T) {
+	v := newVolume(t)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	admin := listener.Addr().String()
+	listener.Close()
+	v.session(noSchedule+" --admin-addr "+admin, func(c *resptest.Client) {
+		c.Want("+OK", "SAVE")
+		v.write("temp-dump.rdb/obstacle", "", 0)
+		c.Want("-ERR...", "SAVE")
+		suite.Eventually(t, "the metrics show the finding", func() bool {
+			reply, err := http.Get("http://" + admin + "/metrics")
+			if err != nil {
+				return false
+			}
+			defer reply.Body.Close()
+			text, _ := io.ReadAll(reply.Body) // the next attempt follows an error
+			return regexp.MustCompile(`check="snapshots-failing".*} [1-9]`).Match(text)
+		})
+	})
 }
 
 func TestDumpFile_HungDiskBlocksNeitherSnapshotsNorShutdown(t *testing.T) {

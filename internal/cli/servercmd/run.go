@@ -208,7 +208,7 @@ func (r *supervisor) handle(sig os.Signal) (stopped bool, err error) {
 		return r.dumpFile.SaveForShutdown(ctx, options, 0)
 	})
 	if errors.Is(err, commandline.ErrSecondSignal) {
-		return true, fmt.Errorf("%w; the RDB file holds old data, but %s", err, durabilityNote)
+		return true, fmt.Errorf("%w; Redis would find old data, but %s", err, durabilityNote)
 	}
 	if err != nil && r.settings.InMemory {
 		r.logger.Error("the server keeps running, because its data is not saved; to discard the data, " +
@@ -216,7 +216,7 @@ func (r *supervisor) handle(sig os.Signal) (stopped bool, err error) {
 		return false, nil
 	}
 	if err != nil {
-		err = fmt.Errorf("the data directory has every write, but the RDB file holds old data: %w", err)
+		err = fmt.Errorf("the data directory has every write, but Redis would find old data: %w", err)
 	}
 	return true, errors.Join(err, r.stop(sig.String()))
 }

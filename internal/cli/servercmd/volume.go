@@ -91,13 +91,19 @@ func (v *volume) isDataFile(path string) bool {
 	return isNamed || (hasExtension && !strings.HasPrefix(name, "temp-"))
 }
 
+// isAppendOnly reports whether path names an append-only file, or a part of one.
+func (v *volume) isAppendOnly(path string) bool {
+	return rdb.HasAppendOnlyName(path) || filepath.Base(path) == v.names.AppendFile
+}
+
 // plan decides how to handle Redis's files at startup. It either sets c.Import, c.RedisFiles and
 // c.DumpFile as needed, or returns an error that prevents startup. The outcome depends on whether
 // VegaDB has already used its data directory ("none" means that the server runs in memory):
 //
 //	Data directory  Redis's files                          Result
 //	in use          unchanged or removed since first start start normally
-//	in use          VegaDB's exports, or empty files       ignore them
+//	in use          an older or a foreign snapshot         fail (see dumpfile.Verify)
+//	in use          other exports, or empty files          ignore them
 //	in use          changed or added                       fail
 //	new or none     any, and --import is given             use the operator's choice
 //	new or none     a snapshot with the latest data        import it, or fail if the node has peers
@@ -127,13 +133,22 @@ func (v *volume) plan(c *vegadb.Config, from config.Origins, asRedis bool) error
 	if err != nil {
 		return fmt.Errorf("cannot look for Redis's data: %w", err)
 	}
+	var last *dumpfile.LastSave
+	if used && !c.InMemory {
+		_ = datadir.PeekState(v.fs, c.DataDir, datadir.SavedFile, &last) // see dumpfile.Options.Last
+		if files[v.snapshot()] != nil {
+			if err := dumpfile.Verify(v.snapshot(), recorded, last); err != nil {
+				return conflict(v.snapshot(), err, c.DataDir)
+			}
+		}
+	}
 	// An export is never newer than the data from which it was made. An in-memory server has no
-	// such data, so it loads an export that has the snapshot's name, as Redis would.
+	// such data, so it loads an export that has the snapshot's name, as Redis would. An export that
+	// serves as an append-only file is a copy of the snapshot, and matters only in its absence.
+	needsCopy := v.names.AppendOnly && files[v.snapshot()] == nil
 	for path := range files {
-		mayLoad := !used && (!c.InMemory || path == v.snapshot())
+		mayLoad := !used && (!c.InMemory || path == v.snapshot()) && (needsCopy || !v.isAppendOnly(path))
 		if !mayLoad && dumpfile.IsDisposable(path) {
-			c.Logger.Info("this export is not loaded; to restore it, put it into an empty directory",
-				"file", path)
 			delete(files, path)
 		}
 	}
@@ -146,7 +161,8 @@ func (v *volume) plan(c *vegadb.Config, from config.Origins, asRedis bool) error
 		recorded = c.RedisFiles
 	}
 	if asRedis || len(files)+len(recorded) > 0 || (c.Save != "" && !c.InMemory) {
-		if err := v.planSaves(c, from, recorded); err != nil {
+		o := dumpfile.Options{Imported: recorded, Last: last, NewDataDir: !used}
+		if err := v.planSaves(c, from, o); err != nil {
 			return err
 		}
 	}
@@ -180,14 +196,15 @@ func (v *volume) compareWithFirstStart(
 	}
 	checksums := []string{} // non-nil, so that it overwrites the record left by a failed import
 	for path := range files {
-		sum, err := checksum(path)
+		if used && path == v.snapshot() {
+			continue // plan has verified it
+		}
+		sum, err := dumpfile.Checksum(path)
 		if err != nil {
 			return err
 		}
 		if used && !slices.Contains(recorded, sum) {
-			return fmt.Errorf("%s is new or has changed since VegaDB first started here, so its "+
-				"data may differ from %s: to keep VegaDB's data, move Redis's files out of %s; to import "+
-				"Redis's data instead, move VegaDB's files away", path, c.DataDir, v.dir)
+			return conflict(path, dumpfile.ErrChanged, c.DataDir)
 		}
 		checksums = append(checksums, sum)
 	}
@@ -197,17 +214,29 @@ func (v *volume) compareWithFirstStart(
 	return nil
 }
 
+// conflict returns the error for one of Redis's files whose data may differ from the data directory.
+func conflict(path string, reason error, dataDir string) error {
+	return fmt.Errorf("%s %w, so nothing was changed: to keep VegaDB's data, move that file away, "+
+		"with any others that Redis has written; to restore the file's data instead, move VegaDB's own "+
+		"files out of %s", path, reason, dataDir)
+}
+
 // planSaves makes the server write Redis's snapshot file, on Redis's default schedule unless the
-// save setting has been given.
-func (v *volume) planSaves(c *vegadb.Config, from config.Origins, recorded []string) error {
+// save setting has been given. o holds what the data directory knows about the file.
+func (v *volume) planSaves(c *vegadb.Config, from config.Origins, o dumpfile.Options) error {
 	if v.names.SnapshotFile == "" {
 		return nil
 	}
 	if from["save"] == config.FromDefault && !c.InMemory && !c.HasPeers() {
 		c.Save = config.RedisSaveSchedule
 	}
-	path, err := filepath.Abs(v.snapshot())
-	c.DumpFile = &dumpfile.Options{FS: v.fs, Path: path, Imported: recorded, InMemory: c.InMemory}
+	dir, err := filepath.Abs(v.dir)
+	o.FS = v.fs
+	o.Path = filepath.Join(dir, v.names.SnapshotFile)
+	o.AppendFile = filepath.Join(dir, v.names.AppendFile)
+	o.AppendDir = filepath.Join(dir, v.names.AppendDir)
+	o.InMemory = c.InMemory
+	c.DumpFile = &o
 	return err
 }
 
@@ -235,7 +264,7 @@ func (v *volume) checkSnapshot(files map[string]fs.FileInfo) error {
 		}
 	}
 	for path, info := range files {
-		isAppendOnly := rdb.HasAppendOnlyName(path) || info.Name() == v.names.AppendFile
+		isAppendOnly := v.isAppendOnly(path)
 		if isAppendOnly && info.ModTime().Add(clockSlack).After(savedAt) {
 			return fmt.Errorf("the append-only file %s may have writes that are not in %s, and VegaDB "+
 				"imports only snapshots: start Redis again, stop its clients, wait two seconds, and run "+
@@ -248,14 +277,4 @@ func (v *volume) checkSnapshot(files map[string]fs.FileInfo) error {
 		}
 	}
 	return nil
-}
-
-// checksum returns the dumpfile.Checksum of the file at path.
-func checksum(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	return dumpfile.Checksum(f)
 }

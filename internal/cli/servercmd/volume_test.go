@@ -116,7 +116,7 @@ func send(t *testing.T, addr, command string) string {
 func TestVolume_SnapshotIsImportedOnceAndAChangeBlocksStartup(t *testing.T) {
 	v := newVolume(t)
 	v.write("dump.rdb", snapshot("old", library), 0)
-	v.expect("", "SET k new", "exit 0, reply OK")
+	v.expect("--shutdown-on-sigterm nosave", "SET k new", "exit 0, reply OK")
 	v.write("dump.rdb", snapshot("old", library), 60) // only the modification time changes, as in a copy
 	v.expect("--dir DIR", "FCALL read 1 k", "exit 0, reply new")
 	// Disabling persistence must not hide the data that VegaDB has already stored.

@@ -31,7 +31,9 @@ const (
 
 // hintFiles lists the checksummed text files that a node can start without. If one of them is
 // corrupt, the component that reads it makes the cautious assumption.
-var hintFiles = []string{checkpointFile, usersFile, redisFile, StartsFile, JoiningFile, IndexesFile, PowerFile}
+var hintFiles = []string{
+	checkpointFile, usersFile, redisFile, SavedFile, StartsFile, JoiningFile, IndexesFile, PowerFile,
+}
 
 // otherFiles lists the remaining names that can appear at the top level of a data directory.
 var otherFiles = []string{

@@ -25,6 +25,7 @@
 //	sideloaded/   large collections that log entries refer to (package sideload)
 //	IMPORT        exists while an import into the directory is in progress
 //	REDIS         checksums of the Redis files that were found at the first startup ([Want.RedisFiles])
+//	SAVED         the last save of Redis's snapshot file (package dumpfile)
 //	damaged/      corrupt files that were moved aside by a repair, or by a server after its peers
 //	              replaced a corrupt replica ([Dir.KeepDamaged]). VegaDB never deletes them
 //

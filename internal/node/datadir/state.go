@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
 // This file stores small pieces of node state in the data directory. Each piece has its own
@@ -18,6 +20,8 @@ const (
 	JoiningFile = "JOINING"
 	// IndexesFile lists the search indexes that have never been fully built on this node.
 	IndexesFile = "INDEXES"
+	// SavedFile records the last save of Redis's snapshot file (see dumpfile.LastSave).
+	SavedFile = "SAVED"
 	// PowerFile lets a node with a weak fsync policy detect that it has been through a power
 	// failure.
 	PowerFile   = "POWER"
@@ -34,6 +38,11 @@ func (d *Dir) Load(name string, value any) error {
 		return err
 	}
 	return json.Unmarshal([]byte(strings.TrimPrefix(line, statePrefix)), value)
+}
+
+// PeekState is like Dir.Load for the directory at path, which it does not lock.
+func PeekState(fs vfs.FS, path, name string, value any) error {
+	return (&Dir{fs: fs, path: path}).Load(name, value)
 }
 
 // Store durably replaces the named file with the JSON encoding of value, which must be small.

@@ -2,6 +2,7 @@ package rdb
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 )
 
@@ -31,6 +32,25 @@ func IsExport(in io.ReaderAt) bool {
 	}
 	signature := string(head[:signatureBytes])
 	return signature == "REDIS0010" || signature == "VALKEY080"
+}
+
+// An Origin says whose data an export holds, and how recent it is.
+type Origin struct {
+	Cluster string // cluster ID, which a standalone server also has
+	UnixMs  int64  // the server's time before any data was read
+}
+
+// originAux names the auxiliary field that AddOrigin writes, and originFormat is its format.
+const (
+	originAux    = "vegadb-origin"
+	originFormat = "%s %d"
+)
+
+// AddOrigin records the origin of the file, and must be the first call. The origin is returned in
+// Reader.Origin. Redis and Valkey skip it.
+func (w *Writer) AddOrigin(o Origin) {
+	text := fmt.Appendf(nil, originFormat, o.Cluster, o.UnixMs)
+	w.write(appendText(appendText([]byte{opAux}, []byte(originAux)), text))
 }
 
 // positionAux names the auxiliary field that AddPosition writes.

@@ -77,6 +77,8 @@ type Reader struct {
 	// SavedAt is the time at which the server started writing the file, in Unix seconds, or 0 if
 	// unknown. It is set by the first call to Next.
 	SavedAt int64
+	// Origin is the argument of Writer.AddOrigin, if any. It is set by the first call to Next.
+	Origin Origin
 	// Position is the argument of Writer.AddPosition, if any. It is set by the first call to Next.
 	Position string
 	// StreamDatabase is the database that is selected in the replication stream that follows the
@@ -438,6 +440,8 @@ func (r *Reader) readRecord(code uint8) error {
 		case "repl-stream-db":
 			r.StreamDatabase, _ = strconv.Atoi(value)
 			r.StreamDatabase = max(r.StreamDatabase, 0) // -1 means that a SELECT comes first
+		case originAux:
+			_, _ = fmt.Sscanf(value, originFormat, &r.Origin.Cluster, &r.Origin.UnixMs)
 		case positionAux:
 			r.Position = value
 		case versionsAux:

@@ -29,7 +29,14 @@ func (f *File) Open() {
 	}
 	saved := f.Writes()
 	if !f.Importing {
-		saved.Entries, saved.LibraryRevision = f.included(saved.Entries)
+		h := readHeader(f.Path)
+		// A file can be ahead of the log if a power failure has undone some writes.
+		if h.node != f.ID || h.entries > saved.Entries {
+			h = header{}
+		}
+		f.wasCurrent.Store(h.entries == saved.Entries && h.libraryRevision == saved.LibraryRevision)
+		saved.Entries = h.entries
+		saved.LibraryRevision = h.libraryRevision
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -107,7 +114,7 @@ func (f *File) saveAfterFlushes() {
 		}
 		f.mu.Unlock()
 		if done != nil {
-			_ = f.saveNow(f.ctx) // as in Redis, FLUSHALL succeeds regardless; Status has the error
+			_ = f.saveNow(f.ctx, byFlush) // as in Redis, FLUSHALL succeeds regardless; Status has the error
 			close(done)
 		}
 	}
@@ -118,7 +125,7 @@ var errSuperseded = errors.New("a newer save has begun")
 
 // saveNow performs a save that a client or a shutdown waits for. It takes the place of a running
 // background save, and gives up if the disk hangs.
-func (f *File) saveNow(ctx context.Context) error {
+func (f *File) saveNow(ctx context.Context, k kind) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
@@ -133,7 +140,7 @@ func (f *File) saveNow(ctx context.Context) error {
 		s.cancel(errSuperseded)
 	}
 	f.mu.Unlock()
-	return f.saveInTurn(ctx, byEvent)
+	return f.saveInTurn(ctx, k)
 }
 
 // A finalSave describes the save before a shutdown.
@@ -142,8 +149,9 @@ type finalSave struct {
 	overlapped bool // some requests were still running when it began
 }
 
-// SaveForShutdown writes the file if Redis would do so for SHUTDOWN with the given lowercase
-// options. own is the number of client requests that wait for this call.
+// SaveForShutdown leaves the current data where Redis will find it, unless Redis would not have
+// kept it either after a SHUTDOWN with the given lowercase options. own is the number of client
+// requests that wait for this call.
 //
 // If it has written the file, the clients' writes stay paused, so that the file includes every
 // acknowledged write. The caller must then stop the node. After an error, the node can keep
@@ -158,7 +166,7 @@ func (f *File) SaveForShutdown(ctx context.Context, options []string, own int64)
 		f.final.done = true // a signal that follows the command must not save either
 		return nil
 	}
-	if len(f.Schedule()) == 0 && !slices.Contains(options, "save") {
+	if f.InMemory && len(f.Schedule()) == 0 && !slices.Contains(options, "save") {
 		return nil
 	}
 	select {
@@ -174,7 +182,7 @@ func (f *File) SaveForShutdown(ctx context.Context, options []string, own int64)
 		return nil
 	}
 	resume, drained := f.HoldWrites(ctx, own)
-	err := f.saveNow(ctx)
+	err := f.saveNow(ctx, byShutdown)
 	if err != nil && !slices.Contains(options, "force") {
 		resume()
 		return err

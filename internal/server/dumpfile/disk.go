@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
@@ -18,10 +16,15 @@ import (
 
 // Checksum returns the file's base name followed by the SHA-256 hash of its contents. Unlike the
 // modification time, both are preserved when a volume is copied.
-func Checksum(f *os.File) (string, error) {
+func Checksum(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
 	hash := sha256.New()
-	_, err := io.Copy(hash, io.NewSectionReader(f, 0, math.MaxInt64))
-	return fmt.Sprintf("%s %x", filepath.Base(f.Name()), hash.Sum(nil)), err
+	_, err = io.Copy(hash, f)
+	return fmt.Sprintf("%s %x", filepath.Base(path), hash.Sum(nil)), err
 }
 
 // IsDisposable reports whether the file at path is known to hold no data from Redis, because it is
@@ -59,45 +62,18 @@ func (f *File) probe() error {
 	return errors.Join(file.Close(), f.FS.Remove(name))
 }
 
-// positionFormat formats the position of an export: the node's ID, Writes.Entries and
-// Writes.LibraryRevision.
-const positionFormat = "%s %d %d"
-
-// included returns how many of the node's applied log entries the file says that it includes, and
-// the revision of its function libraries.
-func (f *File) included(applied uint64) (entries, revision uint64) {
-	file, err := os.Open(f.Path)
-	if err != nil {
-		return 0, 0
-	}
-	defer file.Close()
-	const headerBytes = 256
-	r, err := rdb.NewReader(io.NewSectionReader(file, 0, headerBytes))
-	if err != nil {
-		return 0, 0
-	}
-	r.Next() // parses the header fields
-	var id string
-	_, _ = fmt.Sscanf(r.Position, positionFormat, &id, &entries, &revision) // other files have no position
-	// A file can be ahead of the log if a power failure has undone some writes.
-	if id != f.ID || entries > applied {
-		return 0, 0
-	}
-	return entries, revision
-}
-
 // temporary returns the path of the temporary file. Its prefix is the one that Redis uses, which
 // startup and many backup jobs skip.
 func (f *File) temporary() string {
 	return filepath.Join(filepath.Dir(f.Path), "temp-"+filepath.Base(f.Path))
 }
 
-// prepare removes the temporary file of an interrupted save, and copies the imported file if the
-// disk has plenty of space for it.
+// prepare cleans up after the previous run, and copies the imported file if the disk has plenty of
+// space for it. Its errors are ignored, because the next save repeats what it needs.
 func (f *File) prepare() {
-	// The next save repeats both steps and reports any error.
 	_ = f.runDetached(f.ctx, f.writing, func() error {
 		_ = f.FS.Remove(f.temporary())
+		f.retireAppendFile()
 		info, _ := f.FS.Stat(f.Path)
 		free, _ := f.FS.Free(filepath.Dir(f.Path))
 		if len(f.Imported) == 0 || free/4 < uint64(info.Size) {
@@ -109,25 +85,41 @@ func (f *File) prepare() {
 
 // refresh replaces the file with a new export, which includes at least the given writes, and
 // returns its modification time.
-func (f *File) refresh(ctx context.Context, writes Writes) (time.Time, error) {
+func (f *File) refresh(s *save, writes Writes) (time.Time, error) {
 	var savedAt time.Time
-	err := f.runDetached(ctx, f.writing, func() error {
-		// Avoid reading the whole of a file that an earlier save has written.
-		if f.Status().Written == 0 || !IsDisposable(f.Path) {
-			if err := f.keepOriginal(ctx); err != nil {
+	err := f.runDetached(s.ctx, f.writing, func() error {
+		if err := f.keepOriginal(s.ctx); err != nil {
+			return err
+		}
+		next := LastSave{rdb.Origin{Cluster: f.Cluster, UnixMs: time.Now().UnixMilli()}, writes.Entries}
+		// If the clock has been set back, or a power failure has undone some writes, the new file
+		// looks older than the record. Lower the record first, so that a crash cannot leave it so.
+		if last := f.last; last != nil && (next.UnixMs < last.UnixMs || next.Entries < last.Entries) {
+			lowered := *last
+			lowered.UnixMs = min(last.UnixMs, next.UnixMs)
+			lowered.Entries = min(last.Entries, next.Entries)
+			if err := f.record(lowered); err != nil {
 				return err
 			}
 		}
-		return f.replace(ctx, f.Path, func(w io.Writer) error {
+		err := f.replace(s.ctx, f.Path, func(w io.Writer) error {
 			out := rdb.NewWriter(w)
+			out.AddOrigin(next.Origin)
 			out.AddPosition(fmt.Sprintf(positionFormat, f.ID, writes.Entries, writes.LibraryRevision))
-			if err := f.Export(ctx, out); err != nil {
+			if err := f.Export(s.ctx, out); err != nil {
 				return err
 			}
 			// The file's time must equal LASTSAVE, which is read from it after a restart.
 			savedAt = time.Now()
 			return os.Chtimes(f.temporary(), savedAt, savedAt)
 		})
+		if err == nil {
+			err = f.record(next)
+		}
+		if err == nil && s.kind == byShutdown && !f.InMemory {
+			err = f.writeAppendFile(s.ctx)
+		}
+		return err
 	})
 	if err != nil {
 		return time.Time{}, err
@@ -135,35 +127,42 @@ func (f *File) refresh(ctx context.Context, writes Writes) (time.Time, error) {
 	return savedAt, nil
 }
 
-// keepOriginal copies the file if it is the one that was imported. It returns an error if the file
-// holds other data from Redis, which must not be overwritten.
+// keptInfix is part of the name of every file that is kept for the operator.
+const keptInfix = ".imported-"
+
+// keepOriginal copies the file unless the node is known to have written or exported it. It returns
+// an error if the file must not be overwritten. The caller must hold f.writing.
 //
 // A hard link would be cheaper, but redis-cli --rdb overwrites a file in place.
 func (f *File) keepOriginal(ctx context.Context) error {
-	original, err := os.Open(f.Path)
-	if errors.Is(err, fs.ErrNotExist) {
+	if !f.InMemory {
+		if err := Verify(f.Path, f.Imported, f.last); err != nil {
+			return fmt.Errorf("the file %w, so it is not overwritten: move it away", err)
+		}
+	}
+	info, err := f.FS.Stat(f.Path)
+	isEmpty := errors.Is(err, fs.ErrNotExist) || (err == nil && info.Size == 0)
+	h := readHeader(f.Path)
+	// An in-memory node has a new identity in every run, so it counts all exports as its own. A file
+	// from release 0.6.0 has only a position, and may have been restored unless it is current.
+	isOwn := h.Cluster == f.Cluster || (f.InMemory && IsDisposable(f.Path)) || (h.node == f.ID && f.wasCurrent.Load())
+	if isEmpty || isOwn {
 		return nil
 	}
+	sum, err := Checksum(f.Path)
+	if err != nil {
+		return err
+	}
+	// The name includes part of the hash, so that a later import does not replace this copy.
+	kept := f.Path + keptInfix + sum[len(sum)-8:]
+	if _, err := f.FS.Stat(kept); err == nil {
+		return f.FS.SyncDir(filepath.Dir(kept)) // an earlier attempt may have failed at this step
+	}
+	original, err := os.Open(f.Path)
 	if err != nil {
 		return err
 	}
 	defer original.Close()
-	sum, err := Checksum(original)
-	if err != nil {
-		return err
-	}
-	switch {
-	case slices.Contains(f.Imported, sum):
-	case IsDisposable(f.Path):
-		return nil
-	case !f.InMemory:
-		return errors.New("another program has written the file since VegaDB started: move it away")
-	}
-	// The name includes part of the hash, so that a later import does not replace this copy.
-	kept := f.Path + ".imported-" + sum[len(sum)-8:]
-	if _, err := f.FS.Stat(kept); err == nil {
-		return f.FS.SyncDir(filepath.Dir(kept)) // an earlier attempt may have failed at this step
-	}
 	return f.replace(ctx, kept, func(w io.Writer) error {
 		_, err := io.Copy(w, original)
 		return err

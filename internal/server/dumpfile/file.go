@@ -23,6 +23,14 @@ import (
 type Options struct {
 	FS   vfs.FS // must be backed by the operating system's file system
 	Path string // absolute
+	// AppendFile and AppendDir are the absolute paths of Redis's single append-only file, and of
+	// its directory for an append-only file in several parts.
+	AppendFile, AppendDir string
+	// Last is the record that the data directory had at startup. It is nil if the directory is new,
+	// if only releases up to 0.6.0 have saved the file, or if the record is corrupt.
+	Last *LastSave
+	// NewDataDir means that no server has used the data directory before.
+	NewDataDir bool
 	// Imported holds the [Checksum] of each file that was found at the first startup.
 	Imported []string
 	// InMemory means that the node has no record of its first startup, so any file that VegaDB did
@@ -37,6 +45,8 @@ type Options struct {
 // Node is the node whose data a File exports.
 type Node struct {
 	ID        string
+	Cluster   string               // ID of the node's cluster
+	Store     func(LastSave) error // durably replaces the data directory's record
 	Snapshots nodeapi.Snapshots
 	Clustered bool
 	Export    func(context.Context, *rdb.Writer) error
@@ -75,6 +85,9 @@ type File struct {
 	written  atomic.Int64  // total bytes written, which shows progress
 	wake     chan struct{} // signaled by FlushedAll; capacity 1
 
+	last       *LastSave   // guarded by writing; initially Options.Last
+	wasCurrent atomic.Bool // set by Open; whether the file included all writes at startup
+
 	mu      sync.Mutex
 	inUse   bool           // guarded by mu
 	loaded  bool           // guarded by mu; set by Open
@@ -100,7 +113,8 @@ const (
 	bySave     kind = iota // SAVE
 	byBGSave               // BGSAVE
 	bySchedule             // the save setting
-	byEvent                // FLUSHALL or a shutdown
+	byFlush                // FLUSHALL
+	byShutdown             // SHUTDOWN or a signal
 )
 
 var errHung = errors.New("the disk does not respond")
@@ -113,7 +127,7 @@ var ErrBusy = resp.Err("Background save already in progress")
 func New(o Options, n Node) *File {
 	slot := func() chan struct{} { return make(chan struct{}, 1) }
 	f := &File{
-		Options: o, Node: n, inUse: !n.Clustered,
+		Options: o, Node: n, inUse: !n.Clustered, last: o.Last,
 		checking: slot(), saving: slot(), writing: slot(), stopping: slot(), wake: slot(),
 	}
 	f.ctx, f.stop = context.WithCancel(context.Background())
@@ -129,6 +143,9 @@ func New(o Options, n Node) *File {
 		f.status.LastError = errClustered.Error()
 		f.Logger.Warn("a cluster member does not update this file, so SAVE and BGSAVE fail while it "+
 			"exists; change your backup jobs to use vega-client backup", "file", f.Path)
+	}
+	if f.NewDataDir && !f.Clustered {
+		_ = f.record(LastSave{Origin: rdb.Origin{Cluster: f.Cluster}}) // the first save tries again
 	}
 	if o.OnCreate != nil {
 		o.OnCreate(f)
@@ -174,7 +191,7 @@ func (f *File) Check(ctx context.Context) error {
 // fail records and returns the failure of a save. The caller must hold f.mu.
 func (f *File) fail(err error) error {
 	f.status.LastError = err.Error()
-	f.Logger.Error("cannot refresh the RDB file, so it holds old data", "file", f.Path, "err", err)
+	f.Logger.Error("cannot refresh the RDB file, so Redis and backup jobs may find old data", "file", f.Path, "err", err)
 	return resp.Errf("cannot refresh %s: %s", f.Path, resp.OneLine(err.Error()))
 }
 
@@ -254,7 +271,7 @@ func (f *File) perform(s *save) error {
 		timeutil.Sleep(s.ctx, min(time.Until(nextSecond), time.Second))
 	}
 	writes := f.Writes()
-	savedAt, err := f.refresh(s.ctx, writes)
+	savedAt, err := f.refresh(s, writes)
 
 	f.mu.Lock()
 	defer f.mu.Unlock()

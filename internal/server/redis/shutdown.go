@@ -17,10 +17,10 @@ import (
 // handleShutdown executes SHUTDOWN, which stops the process in the same way as SIGTERM.
 //
 // Acknowledged writes are already safe, so SAVE only writes a snapshot to speed up the next
-// startup, and NOSAVE skips it. A server in Redis's place also writes the dump file when Redis
-// would. As in Redis, the server keeps running if a save fails, unless FORCE is given. An in-memory
-// node would otherwise lose the data that it was asked to save. FAILOVER needs no special handling,
-// because a node always transfers leadership of its partitions before it stops.
+// startup, and NOSAVE skips it. A server in Redis's place also writes the dump file (see
+// package dumpfile). As in Redis, the server keeps running if a save fails, unless FORCE is given.
+// An in-memory node would otherwise lose the data that it was asked to save. FAILOVER needs no
+// special handling, because a node always transfers leadership of its partitions before it stops.
 func handleShutdown(s *frontEnd, cmd call) {
 	options := map[string]bool{}
 	for _, arg := range cmd.args[1:] {
