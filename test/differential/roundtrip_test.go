@@ -332,7 +332,10 @@ func TestFollow_DoesNotDelayAShutdown(t *testing.T) {
 			return m.Run(ctx, []follow.Shard{{Server: server}})
 		})
 		r.primary.Want("+OK", "SET k v")
-		r.primary.Want(2, "WAIT 2 30000")
+		vega := resptest.Dial(t, r.vega.Address)
+		suite.Eventually(t, "VegaDB has the write", func() bool { return vega.Int("EXISTS", "k") == 1 })
+		r.primary.Want(1, "WAIT 1 30000")
+		r.primary.Want(1, "WAIT 2 500") // only the real replica counts
 		r.primary.Want("+OK", "CONFIG SET shutdown-timeout 600")
 		r.primary.Send("SHUTDOWN")
 		awaitInfo(r.replica, "master_link_status:down")
@@ -348,7 +351,7 @@ func TestFollowAndLead_NamesKeysThatTheReplicaCannotHold(t *testing.T) {
 		vega.DoAll("SET late 1", "JSON.SET document $ 1", "SELECT 20", "SET high 1", "SELECT 0")
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		r.must(err)
-		messages := make(chan string, 100)
+		messages := make(chan string, 1000)
 		logf := func(format string, args ...any) { messages <- fmt.Sprintf(format, args...) }
 		r.background(func(ctx context.Context) error { return lead.Serve(ctx, l, lead.Options{Client: r.db, Logf: logf}) })
 		replicate(small, l.Addr().String())

@@ -76,13 +76,21 @@ func TestFollower_KeepsItsStateAcrossASwap(t *testing.T) {
 	m.expectEqual()
 }
 
-// FAILOVER promotes a replica with the source's exact offset, and SHUTDOWN waits for that offset.
-func TestFollower_NeverAcknowledgesTheExactOffsetAndLeavesBeforeAShutdown(t *testing.T) {
+// WAIT counts a replica that has acknowledged a write, FAILOVER promotes one with the source's exact
+// offset, and SHUTDOWN waits for that offset.
+func TestFollower_NeverAcknowledgesAWriteAndLeavesBeforeAShutdown(t *testing.T) {
 	t.Parallel()
 	old := startFakeRedis(t)
 	m := startMigration(t, old.Server)
 	old.write("SET k v")
-	m.await(func() bool { return old.acknowledged.Load() == int64(len(encode([]string{"SET k v"}))+1) })
+	m.expectEqual()
+	for range 2 { // the first acknowledgment may be older than the write
+		old.acknowledged.Store(-1)
+		m.await(func() bool { return old.acknowledged.Load() >= 0 })
+	}
+	if got := old.acknowledged.Load(); got != 1 {
+		t.Errorf("acknowledged offset = %d, want 1", got)
+	}
 	old.mu.Lock()
 	link := old.replica
 	old.mu.Unlock()

@@ -45,6 +45,7 @@
 //     predecessor may already have executed.
 //   - A full copy replaces VegaDB's function libraries (see libraries.go).
 //   - The source never chooses a Follower in a failover, and does not wait for it to shut down.
+//     A Follower never confirms a write for WAIT.
 //   - A transaction on the source is applied atomically in VegaDB.
 //
 // # Goroutines

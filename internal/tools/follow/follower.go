@@ -197,25 +197,20 @@ func (f *Follower) follow() error {
 	return f.stream(newStreamParser(in, rest, f.offset, f.database, f.databases))
 }
 
-// acknowledge periodically reports to the source the offset that VegaDB has applied, so that a WAIT
-// command on the source waits for VegaDB. The source also needs an acknowledgment before it starts
-// streaming commands after a snapshot.
+// acknowledge periodically tells the source that the Follower is alive. The source also needs an
+// acknowledgment before it starts streaming commands after a snapshot.
 //
-// FAILOVER promotes the first replica whose offset equals the source's, which must never be a
-// Follower. The reported offset is therefore one byte too high. That makes no difference to WAIT,
-// because no command is that short. A source that shuts down also waits for equal offsets, with its
-// writes paused, so acknowledge closes the link in that case.
+// A Follower cannot be promoted, so its offset must neither satisfy WAIT nor equal the source's,
+// which is how FAILOVER chooses a replica. It therefore always reports the offset 1, which lies
+// within the first command. A source that shuts down also waits for equal offsets, with its writes
+// paused, so acknowledge closes the link in that case.
 func (f *Follower) acknowledge(link *redis.Link, stop chan struct{}) {
 	for range timeutil.Ticks(stop, 100*time.Millisecond) {
 		if f.status.sourceStopping.Swap(false) {
 			_ = link.Close() // the reader reports the error
 			return
 		}
-		applied := int64(0) // an unfinished copy must not satisfy WAIT
-		if f.status.phase.Load() == Following {
-			applied = f.status.applied.Load()
-		}
-		if link.Acknowledge(applied+1) != nil {
+		if link.Acknowledge(1) != nil {
 			return // the reader reports the error
 		}
 	}
