@@ -299,6 +299,29 @@ func (w *Watcher) Changes(ctx context.Context) iter.Seq2[Change, error] {
 	}
 }
 
+// CatchUp is like [Watcher.Changes], but stops once it has yielded every change that was
+// acknowledged before the iteration began. It yields an error if a partition is unavailable.
+func (w *Watcher) CatchUp(ctx context.Context) iter.Seq2[Change, error] {
+	return func(yield func(Change, error) bool) {
+		w.c.watchPolls.Add(1)
+		defer w.c.watchPolls.Add(-1)
+		for part := 0; part < len(w.parts); part++ { // a split can add a partition
+			// Beginning a watch commits a log entry, which follows all acknowledged writes.
+			end := w.parts[part]
+			if err := w.begin(ctx, &end); err != nil {
+				yield(Change{}, err)
+				return
+			}
+			for w.parts[part].pos.Index < end.pos.Index {
+				page := w.poll(ctx, part, w.parts[part], 0)
+				if !w.yieldPage(&page, yield) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // fetch polls one partition and sends its pages on the pages channel, until ctx is done or a
 // permanent error occurs. It requests the next page only after the previous one has been received,
 // which bounds memory use when the consumer is slow.
@@ -307,19 +330,10 @@ func (w *Watcher) fetch(ctx context.Context, part int, p watchedPartition, pages
 	defer w.c.watchPolls.Add(-1)
 	var polls pacer
 	for ctx.Err() == nil {
-		var reply wire.Response
-		page := watchPage{part: part}
-		page.err = w.request(ctx, p, w.limitedRequest(), watchWait, &reply)
-		if errors.Is(page.err, ErrTooLarge) {
-			page.err = w.requestLargePage(ctx, p, &reply)
-		}
+		page := w.poll(ctx, part, p, watchWait)
 		if isTransient(page.err) {
 			polls.wait(ctx)
 			continue
-		}
-		if page.err == nil {
-			page.timeline = changelog.Timeline(reply.Version)
-			page.next, page.changes, page.err = wire.DecodeWatchReply(reply.Body)
 		}
 		p.pos = page.next
 		p.timeline = page.timeline
@@ -331,6 +345,21 @@ func (w *Watcher) fetch(ctx context.Context, part int, p watchedPartition, pages
 			polls.wait(ctx)
 		}
 	}
+}
+
+// poll requests the page after position p, and waits up to the given time for its first change.
+func (w *Watcher) poll(ctx context.Context, part int, p watchedPartition, wait time.Duration) watchPage {
+	var reply wire.Response
+	page := watchPage{part: part}
+	page.err = w.request(ctx, p, w.limitedRequest(), wait, &reply)
+	if errors.Is(page.err, ErrTooLarge) {
+		page.err = w.requestLargePage(ctx, p, &reply)
+	}
+	if page.err == nil {
+		page.timeline = changelog.Timeline(reply.Version)
+		page.next, page.changes, page.err = wire.DecodeWatchReply(reply.Body)
+	}
+	return page
 }
 
 // limitedRequest returns a request whose reply is limited to its share of watchReplyBytes.

@@ -31,6 +31,9 @@ type leadTest struct {
 	link     net.Conn // a replica's connection
 	in       *bufio.Reader
 	messages chan string
+	lags     chan string // the messages about the replica's lag
+	stop     chan struct{}
+	result   chan error // of Serve
 }
 
 func withDatabases(n int) func(*vegadb.Config) { return func(c *vegadb.Config) { c.Databases = n } }
@@ -39,17 +42,32 @@ func startLead(t *testing.T) *leadTest {
 	address := vegadbtest.Start(t, withDatabases(32)).Addr()
 	db := inprocess.Open(t, client.Options{Addresses: []string{address}})
 	l := &leadTest{T: t, vega: resptest.Dial(t, address), messages: make(chan string, 100)}
+	l.lags = make(chan string, 100)
+	l.stop = make(chan struct{})
+	l.result = make(chan error, 1)
 	listener, err := bubble.Listen(t, "127.0.0.1:0")
 	l.must(err)
 	var wg sync.WaitGroup
 	t.Cleanup(wg.Wait)
-	logf := func(format string, args ...any) { l.messages <- fmt.Sprintf(format, args...) }
-	wg.Go(func() { _ = lead.Serve(t.Context(), listener, lead.Options{Client: db, Logf: logf}) })
+	logf := func(format string, args ...any) {
+		if text := fmt.Sprintf(format, args...); isAboutLag(text) {
+			l.lags <- text
+		} else {
+			l.messages <- text
+		}
+	}
+	wg.Go(func() {
+		l.result <- lead.Serve(t.Context(), listener, lead.Options{Client: db, Logf: logf, Stop: l.stop})
+	})
 	l.link, err = bubble.Dial(t, listener.Addr().String())
 	l.must(err)
 	context.AfterFunc(t.Context(), func() { l.link.Close() })
 	l.in = bufio.NewReader(l.link)
 	return l
+}
+
+func isAboutLag(message string) bool {
+	return strings.Contains(message, "is behind") || strings.Contains(message, "has caught up")
 }
 
 func (l *leadTest) must(err error) {
@@ -156,4 +174,49 @@ func TestLead_NamesTheKeysThatAReplicaCannotHold(t *testing.T) {
 		l.vega.DoAll("DEL high", "SELECT 0", "SET document 1")
 		l.expectMessages("no longer lacks any keys")
 	})
+}
+
+func TestLead_SucceedsOnlyWhenTheReplicaHasEverything(t *testing.T) {
+	for _, test := range []struct {
+		name, command, wantError string
+	}{
+		{"complete", "SET last 1", ""},
+		{"missing key", `JSON.SET last $ '"unsupported"'`, "cannot hold 1 of the keys"},
+		{"flush", "FLUSHALL", "was flushed"},
+		{"silent", "SET last 1", "has sent nothing"},
+		{"disconnected", "SET last 1", "may be incomplete"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				l := startLead(t)
+				address := vegadbtest.Start(t).Addr()
+				l.receiveSnapshot(0)
+				_, err := io.WriteString(l.link, "REPLCONF ACK 0\r\n")
+				l.must(err)
+				l.vega.Want("+OK", "SET", "first", strings.Repeat("x", 1000))
+				if got := <-l.lags; !strings.Contains(got, "is behind by 10") {
+					t.Errorf("message = %q, want a lag of about 1,000 bytes", got)
+				}
+				close(l.stop)
+				l.vega.DoAll(test.command) // a write that follows the request to stop counts too
+				var wg sync.WaitGroup
+				defer wg.Wait()
+				defer l.link.Close()
+				switch test.name {
+				case "silent":
+				case "disconnected":
+					l.link.Close()
+				default:
+					node := resptest.Dial(t, address)
+					wg.Go(func() { l.replay(node) })
+				}
+				switch err := <-l.result; {
+				case err == nil && test.wantError == "":
+					resptest.Dial(t, address).Want(2, "EXISTS", "first", "last")
+				case err == nil || test.wantError == "" || !strings.Contains(err.Error(), test.wantError):
+					t.Errorf("Serve() = %v, want the error %q", err, test.wantError)
+				}
+			})
+		})
+	}
 }

@@ -136,7 +136,11 @@ func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.
 		defer wg.Wait()
 		defer cancel()
 		messages := make(chan string, 8)
-		logf := func(format string, args ...any) { messages <- fmt.Sprintf(format, args...) }
+		logf := func(format string, args ...any) {
+			if text := fmt.Sprintf(format, args...); !isAboutLag(text) {
+				messages <- text
+			}
+		}
 		wg.Go(func() { _ = lead.Serve(ctx, l, lead.Options{Client: db, Logf: logf}) })
 
 		conn, err := bubble.Dial(t, l.Addr().String())

@@ -1,6 +1,7 @@
 package clientcmd
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"net"
@@ -24,7 +25,11 @@ func (a *app) leadCommand() *cobra.Command {
 receives all of VegaDB's data, and then every change until you press Ctrl-C. Use this after a
 migration to keep the old server up to date, so that you can switch back to it. If a replica
 cannot hold a key, for example because it lacks a module, the key is named and the replica is
-reported as incomplete.
+reported as incomplete. A replica that falls behind is reported every few seconds.
+
+To switch back, stop the applications that write, and press Ctrl-C. The command then waits for
+the replicas, and exits with code 0 only if each has acknowledged all the data. Press Ctrl-C again
+to stop waiting.
 
 If REDISCLI_AUTH is set, replicas must authenticate with that password (masterauth). A password
 is required if you log in to VegaDB, or if other machines can reach the address. If they can
@@ -50,7 +55,12 @@ and you connect to VegaDB over TLS, --listen-cert and --listen-key are required 
 				return err
 			}
 			a.notef("waiting for replicas on %s", l.Addr())
-			return lead.Serve(ctx, l, lead.Options{Client: db, Password: password, Logf: a.notef})
+			o := lead.Options{Client: db, Password: password, Logf: a.notef, Stop: ctx.Done()}
+			err = lead.Serve(context.WithoutCancel(ctx), l, o)
+			if err != nil && ctx.Err() != nil {
+				return &explanation{Exit: exitError, Status: "INCOMPLETE", Message: err.Error(), endsScript: true}
+			}
+			return err
 		},
 	}
 	cmd.Flags().StringVar(&certFile, "listen-cert", "", "require TLS from replicas, with this certificate `FILE` (PEM)")

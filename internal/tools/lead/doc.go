@@ -24,6 +24,8 @@
 //   - Once writes to VegaDB stop, the replica soon converges to the same data, except for the keys
 //     that it cannot hold because it lacks a module, a newer format or a database. Serve names
 //     these keys, and reports the replica as incomplete (see rejections.go).
+//   - Serve reports a replica that is more than a few seconds behind. After Options.Stop, it
+//     succeeds only when every replica has acknowledged all the data (see progress.go).
 //   - Changes to a key arrive in order. If a key changes faster than the replica can read,
 //     intermediate values are skipped.
 //   - A transaction that changes several keys is not applied atomically on the replica.

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"net"
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
@@ -25,8 +27,8 @@ import (
 // changes reported by a VegaDB watch into SET, RESTORE and DEL commands. The watch starts before
 // the snapshot, so that no change is missed.
 
-// feed sends the replica a snapshot and then streams changes to it, until an error occurs or ctx is
-// done. psync is false if the replica used the legacy SYNC command, which is not supported.
+// feed sends the replica a snapshot and then streams changes to it, until an error occurs, ctx is
+// done or Options.Stop is closed. It returns nil only if the replica then has all the data. psync is false if the replica used the legacy SYNC command, which is not supported.
 func (r *replica) feed(ctx context.Context, psync bool) error {
 	start := time.Now()
 	watcher, err := r.o.Client.WatchPrefix(ctx, "", client.WithAllDatabases())
@@ -35,8 +37,19 @@ func (r *replica) feed(ctx context.Context, psync bool) error {
 	}
 	queue := &changeQueue{last: map[string]int{}, ready: make(chan struct{}, 1)}
 	ctx, cancel := context.WithCancelCause(ctx)
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
 	defer cancel(nil)
-	go func() { cancel(queue.collect(ctx, watcher)) }()
+	helpers.Go(func() { r.reportLag(ctx, queue) })
+	collecting, endCollecting := context.WithCancel(ctx)
+	defer endCollecting()
+	collected := make(chan struct{})
+	helpers.Go(func() {
+		defer close(collected)
+		if err := queue.collect(watcher.Changes(collecting)); !errors.Is(err, client.ErrCanceled) {
+			cancel(err)
+		}
+	})
 	r.transferring.Store(true)
 	n, deferred, err := r.sendSnapshot(ctx, psync)
 	if err != nil {
@@ -62,12 +75,20 @@ func (r *replica) feed(ctx context.Context, psync bool) error {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
+		case <-r.o.Stop:
+			// The watch keeps running while the backlog is sent, which can take a long time.
+			if err := r.drain(ctx, queue); err != nil {
+				return err
+			}
+			endCollecting()
+			<-collected
+			return r.finish(ctx, watcher, queue)
 		case <-ping:
 			r.send("PING")
 			r.followMetadata(ctx)
 			r.reportMissing()
 		case <-queue.ready:
-			if err := r.sendChanges(ctx, queue.take()); err != nil {
+			if err := r.sendQueued(ctx, queue); err != nil {
 				return err
 			}
 			if r.missingReported == 0 { // later changes of the number wait for the next ping
@@ -188,7 +209,18 @@ func unixMs(t time.Time) int64 { return max(t.UnixMilli(), 0) }
 // send buffers a command for the replica.
 func (r *replica) send(args ...string) {
 	n, _ := r.w.Write(resp.AppendCommand(nil, args)) // any error is reported by Flush
-	r.offset += int64(n)
+	r.offset.Add(int64(n))
+}
+
+// sendQueued empties the queue and sends its changes.
+func (r *replica) sendQueued(ctx context.Context, queue *changeQueue) error {
+	for chunk := range slices.Chunk(queue.take(), dumpBatchSize) {
+		if err := r.sendChanges(ctx, chunk); err != nil {
+			return err
+		}
+		queue.sent.Add(int64(len(chunk)))
+	}
+	return nil
 }
 
 // sendChanges sends the new state of the changed keys.
@@ -340,6 +372,11 @@ type changeQueue struct {
 	list  []client.Change // guarded by mu
 	last  map[string]int  // each key's index in list; guarded by mu
 	ready chan struct{}   // signaled after each change
+
+	// added counts the entries that have ever been appended to list, and sent those that were sent.
+	added, sent atomic.Int64
+	// writes counts the changes other than expirations, which a replica does not depend on.
+	writes atomic.Int64
 }
 
 // errFlushed closes a replica's connection after a flush, which forces a full resynchronization.
@@ -347,15 +384,18 @@ type changeQueue struct {
 // FLUSHALL on the replica could delete writes that came after the flush.
 var errFlushed = errors.New("a database was flushed, so the replica must perform a full resynchronization")
 
-// collect moves changes from the watcher into the queue as soon as they arrive, because VegaDB
-// retains them only briefly. It returns when the watch fails or ctx is done.
-func (c *changeQueue) collect(ctx context.Context, w *client.Watcher) error {
-	for change, err := range w.Changes(ctx) {
+// collect moves changes from a watcher into the queue as soon as they arrive, because VegaDB
+// retains them only briefly.
+func (c *changeQueue) collect(changes iter.Seq2[client.Change, error]) error {
+	for change, err := range changes {
 		if err != nil {
 			return err
 		}
 		if change.Type == client.Cleared {
 			return errFlushed
+		}
+		if change.Type != client.Expired {
+			c.writes.Add(1)
 		}
 		// The old value is not needed, so do not keep it in the queue.
 		change.Previous = client.Previous{}
@@ -365,11 +405,12 @@ func (c *changeQueue) collect(ctx context.Context, w *client.Watcher) error {
 		} else {
 			c.last[change.Key] = len(c.list)
 			c.list = append(c.list, change)
+			c.added.Add(1)
 		}
 		c.mu.Unlock()
 		timeutil.Signal(c.ready)
 	}
-	return ctx.Err()
+	return nil
 }
 
 // take empties the queue and returns its changes.

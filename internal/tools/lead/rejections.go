@@ -67,21 +67,23 @@ func (a *acknowledgments) failed(offset int64) bool {
 	return a.counts[offset] >= failureAcks
 }
 
+// reached returns the replica's offset, or -1 until it has loaded the snapshot.
+func (a *acknowledgments) reached() int64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.highest
+}
+
 // await waits until the replica has reached offset. If the replica falls silent, serve cancels ctx.
 func (a *acknowledgments) await(ctx context.Context, offset int64) error {
-	for {
-		a.mu.Lock()
-		reached := a.highest >= offset
-		a.mu.Unlock()
-		if reached {
-			return nil
-		}
+	for a.reached() < offset {
 		select {
 		case <-a.arrived:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
 	}
+	return nil
 }
 
 // sendChecked sends a command that modifies key unless it fails. It returns the offset to pass to
@@ -89,7 +91,7 @@ func (a *acknowledgments) await(ctx context.Context, offset int64) error {
 func (r *replica) sendChecked(key string, command ...string) (offset int64) {
 	r.send("WATCH", key)
 	r.send(command...)
-	offset = r.offset
+	offset = r.offset.Load()
 	r.acks.expect(offset)
 	r.send("MULTI")
 	r.send("DEL", key)
@@ -102,7 +104,7 @@ func (r *replica) sendChecked(key string, command ...string) (offset int64) {
 
 // awaitReplica waits until the replica has executed everything that was sent to it.
 func (r *replica) awaitReplica(ctx context.Context) error {
-	offset := r.offset
+	offset := r.offset.Load()
 	r.send("REPLCONF", "GETACK", "*")
 	if err := r.w.Flush(); err != nil {
 		return err

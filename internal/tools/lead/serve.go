@@ -30,24 +30,46 @@ type Options struct {
 	Password string // password that replicas must send (masterauth), if any
 	// Logf reports progress and replica errors to the user.
 	Logf func(format string, args ...any)
+	// Stop is closed to make Serve finish gracefully. It may be nil.
+	Stop <-chan struct{}
 }
 
-// Serve accepts replica connections on l and replicates to each of them. It runs until ctx is done,
-// or until VegaDB rejects the credentials or permissions of Options.Client.
+func (o *Options) stopping() bool {
+	select {
+	case <-o.Stop:
+		return true
+	default:
+		return false
+	}
+}
+
+// Serve accepts replica connections on l and replicates to each of them. It fails when ctx is done,
+// or when VegaDB rejects the credentials or permissions of Options.Client.
+//
+// After Options.Stop has been closed, Serve waits for the replicas to catch up. It returns nil only
+// if there was a replica, and every replica has acknowledged all of VegaDB's data.
 func Serve(ctx context.Context, l net.Listener, o Options) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
+	go func() {
+		select {
+		case <-ctx.Done():
+		case <-o.Stop:
+			o.Logf("stopping as soon as the replicas have all the data")
+		}
+		_ = l.Close()
+	}()
 	limiter := auth.NewLimiter(failuresPerMinute, time.Now, nil)
+	results := outcomes{early: map[string]error{}, final: map[string]error{}}
 	var wg sync.WaitGroup
-	defer wg.Wait()
 	for {
 		conn, err := l.Accept()
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
 		if err != nil {
-			return err
+			if !o.stopping() {
+				cancel(err)
+			}
+			wg.Wait()
+			return cmp.Or(context.Cause(ctx), results.err())
 		}
 		wg.Go(func() {
 			r := &replica{
@@ -59,15 +81,21 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 				o.Logf("replica %s remains incomplete (missing keys: %d)", conn.RemoteAddr(), n)
 			}
 			switch {
-			// Report nothing during shutdown, or for a connection that never started to replicate.
-			case ctx.Err() != nil || !r.syncStarted:
+			// Report nothing after a failure, or for a connection that never started to replicate.
+			case ctx.Err() != nil || !r.syncStarted.Load():
+				return
 			case errors.Is(err, client.ErrPermission), errors.Is(err, client.ErrUnauthenticated):
 				cancel(err) // otherwise replicas would reconnect forever
+			case r.complete:
+				err = nil
+				o.Logf("replica %s has acknowledged every write", conn.RemoteAddr())
 			case err == io.EOF: // not errors.Is: a wrapped EOF comes from VegaDB
+				err = errors.New("it has disconnected")
 				o.Logf("replica %s has disconnected", conn.RemoteAddr())
-			default:
+			case !o.stopping(): // otherwise the result of Serve reports it
 				o.Logf("replica %s: %v", conn.RemoteAddr(), err)
 			}
+			results.add(r.name(), o.stopping(), err)
 		})
 	}
 }
@@ -83,7 +111,11 @@ type replica struct {
 	// fields.
 	valkey bool
 	// syncStarted is true once the replica has sent PSYNC or SYNC.
-	syncStarted bool
+	syncStarted atomic.Bool
+	// port is the port on which the replica serves its clients, if it has announced one.
+	port string
+	// complete is set if feed has ended with all the data on the replica.
+	complete bool
 	// libraries holds the function libraries that were last sent to the replica.
 	libraries [][]byte
 	// leftOut lists the metadata that could not be replicated, as last reported to the user.
@@ -97,7 +129,7 @@ type replica struct {
 	missing         map[string]bool
 	missingReported int
 
-	offset int64 // number of bytes sent after the snapshot
+	offset atomic.Int64 // number of bytes sent after the snapshot
 	acks   *acknowledgments
 	// silence disconnects a replica that sends nothing for too long. It has no effect while
 	// transferring is set, because a replica sends nothing while it receives a snapshot.
@@ -128,6 +160,15 @@ func (r *replica) serve(ctx context.Context) error {
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { _ = r.conn.Close() })()
 	defer r.conn.Close()
+	go func() {
+		select {
+		case <-ctx.Done():
+		case <-r.o.Stop:
+			if !r.syncStarted.Load() {
+				cancel(errors.New("it connected too late"))
+			}
+		}
+	}()
 	r.authenticated = r.o.Password == ""
 	parser := resp.Parser{Limits: resp.UnauthenticatedLimits()}
 	buf := make([]byte, 0, 4096)
@@ -163,7 +204,7 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 	is := func(name string) bool { return resp.EqualFold(args[0], name) }
 	reply := "+OK\r\n"
 	switch {
-	case r.syncStarted:
+	case r.syncStarted.Load():
 		if is("replconf") && len(args) > 2 && resp.EqualFold(args[1], "ack") {
 			offset, _ := resp.ParseInt(args[2])
 			r.acks.add(offset)
@@ -180,9 +221,13 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 	case is("ping"):
 		reply = "+PONG\r\n"
 	case is("psync"), is("sync"):
-		r.syncStarted = true
+		r.syncStarted.Store(true)
 		psync := is("psync") // evaluate now: the next command overwrites args
-		r.feeding.Go(func() { cancel(r.feed(ctx, psync)) })
+		r.feeding.Go(func() {
+			err := r.feed(ctx, psync)
+			r.complete = err == nil
+			cancel(err)
+		})
 		return nil
 	case is("replconf"):
 		r.parseReplconf(args[1:])
@@ -209,12 +254,21 @@ func (r *replica) login(password []byte) bool {
 // this way, whereas Redis does not.
 func (r *replica) parseReplconf(pairs [][]byte) {
 	for ; len(pairs) > 1; pairs = pairs[2:] {
+		if resp.EqualFold(pairs[0], "listening-port") {
+			r.port = string(pairs[1])
+		}
 		if resp.EqualFold(pairs[0], "version") {
 			major, _, _ := strings.Cut(string(pairs[1]), ".")
 			n, err := strconv.Atoi(major)
 			r.valkey = err == nil && n >= 9
 		}
 	}
+}
+
+// name identifies the replica across its connections.
+func (r *replica) name() string {
+	host, _, _ := net.SplitHostPort(r.conn.RemoteAddr().String())
+	return net.JoinHostPort(host, r.port)
 }
 
 // randomID returns 40 random hexadecimal digits, the format that replicas expect for replication
