@@ -20,7 +20,8 @@ import (
 // size. The caller adds the request mix.
 func records(n, size int) workload.Config {
 	return workload.Config{
-		Records: int64(n), KeySize: keyBytes, ValueSizes: workload.Sizes{Min: size, Max: size},
+		Records: int64(n), Prefix: "user", KeySize: keyBytes,
+		ValueSizes:   workload.Sizes{Min: size, Max: size},
 		Distribution: workload.Uniform, Callers: 8,
 	}
 }

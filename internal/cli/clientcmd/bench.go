@@ -3,6 +3,7 @@ package clientcmd
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -19,13 +20,13 @@ import (
 
 // benchFlags holds the flags of the bench command.
 type benchFlags struct {
-	mix, distribution  string
-	valueSize          string
-	protocol           string
-	connections        int
-	load, noLoad, keep bool
-	plot               string
-	config             workload.Config
+	mix, distribution string
+	valueSize         string
+	protocol          string
+	connections       int
+	keep              bool
+	plot              string
+	config            workload.Config
 }
 
 // Protocols that bench can use.
@@ -46,8 +47,8 @@ same as in the Yahoo! Cloud Serving Benchmark (YCSB):
   b  95% reads,  5% updates           e  95% scans, 5% inserts
   c  reads only                       f  50% reads, 50% read-modify-writes
 
-The benchmark loads the records, runs the workload, and then deletes the records. Use --keep
-to leave them in place, and --no-load to reuse them in a later run.
+The benchmark loads the records, runs the workload, and then deletes the records unless you add
+--keep. It touches only keys that begin with --prefix and a random part that is new in every run.
 
 By default, each caller sends its next request as soon as it receives a reply. With --rate,
 requests are scheduled at fixed times instead. If the server falls behind, the time that a
@@ -91,7 +92,8 @@ func (b *benchFlags) bind(cmd *cobra.Command) {
 	f.Int64Var(&c.Records, "records", 100_000, "number of records")
 	f.StringVar(&b.distribution, "distribution", "",
 		"`which` records are accessed most: uniform, zipfian or latest (default: depends on the workload)")
-	f.IntVar(&c.KeySize, "key-size", 16, "key size in bytes")
+	f.StringVar(&c.Prefix, "prefix", "bench:", "key `PREFIX`; a random part is appended")
+	f.IntVar(&c.KeySize, "key-size", 24, "key size in bytes, unless the prefix and the record number need more")
 	f.StringVar(&b.valueSize, "value-size", "100", "value size in bytes, or a range such as 64-1024")
 	f.IntVarP(&c.Callers, "callers", "c", 64,
 		"number of concurrent callers; each sends one request, batch or pipeline at a time")
@@ -106,15 +108,12 @@ func (b *benchFlags) bind(cmd *cobra.Command) {
 	f.IntVar(&c.Pipeline, "pipeline", 1,
 		"requests that each caller sends before waiting for replies (resp only; the native client "+
 			"pipelines automatically)")
-	f.BoolVar(&b.load, "load", true, "load the records first")
-	f.BoolVar(&b.noLoad, "no-load", false, "skip loading and use the records that are already there")
 	f.BoolVar(&b.keep, "keep", false, "do not delete the records at the end")
 	f.BoolVar(&c.Verify, "verify", false, "verify every read, and all records at the end (exit code 9 on failure)")
 	f.Uint64Var(&c.Seed, "seed", 0, "random seed, to reproduce the requests of an earlier run (default: "+
 		"chosen at random and printed)")
 	f.StringVar(&b.plot, "plot", "", "write a latency chart to `FILE`.svg")
 	exclusive(cmd, "batch", "pipeline")
-	exclusive(cmd, "load", "no-load")
 }
 
 // complete validates the flags and fills in the rest of b.config from them.
@@ -148,9 +147,10 @@ func (b *benchFlags) complete() error {
 	case c.Batch < 1 || c.Pipeline < 1:
 		return usagef("--batch and --pipeline must be at least 1")
 	}
-	c.Load = b.load && !b.noLoad
-	// Delete the records afterward only if this run loaded them.
-	c.Clean = c.Load && !b.keep
+	// The random part does not depend on --seed, so that no two runs share a key.
+	c.Prefix += rand.Text()[:8] + ":"
+	c.Load = true
+	c.Clean = !b.keep
 	c.Classify = classify
 	if err := c.Check(); err != nil {
 		return usageError{err}
@@ -176,8 +176,8 @@ func (a *app) bench(ctx context.Context, b *benchFlags) error {
 	defer target.Close()
 	line := a.statusLine()
 	b.config.OnTick = func(t workload.Tick) { a.showTick(line, t) }
-	a.informf(a.errStyle().dim("workload %s on %s, %s protocol, seed %d"),
-		b.config.Mix.Name, a.conn.address, b.protocol, b.config.Seed)
+	a.informf(a.errStyle().dim("workload %s on %s, %s protocol, prefix %s, seed %d"),
+		b.config.Mix.Name, a.conn.address, b.protocol, b.config.Prefix, b.config.Seed)
 	report, err := workload.Run(ctx, target, b.config)
 	line.erase()
 	if report == nil {

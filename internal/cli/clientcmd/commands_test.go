@@ -266,10 +266,10 @@ func TestBench_ReportsAndVerifies(t *testing.T) {
 		t.Errorf("reading the plot returned %v and %.40q, want SVG", err, text)
 	}
 	w.run(t, "dbsize").want(t, exitOK, "0\n", "")
-	// With --keep, the records remain, so that the next run can use them with --no-load.
-	w.run(t, "bench", "--records", "300", "--count", "10", "--keep").want(t, exitOK, "~run ", "~")
+	// With --keep, the records remain. A later run with the same prefix and seed leaves them alone.
+	w.run(t, "bench", "--records", "300", "--count", "10", "--prefix", "mine/", "--keep").want(t, exitOK, "~run ", "~prefix mine/")
+	r := w.run(t, "--json", "bench", "--records", "300", "--count", "500", "--prefix", "mine/")
 	w.run(t, "dbsize").want(t, exitOK, "300\n", "")
-	r := w.run(t, "--json", "bench", "--records", "300", "--count", "500", "--no-load")
 	var report struct {
 		Settings struct {
 			Seed     uint64 `json:"seed"`
@@ -298,4 +298,18 @@ func TestSurvey_FailsIfSomethingIsMissing(t *testing.T) {
 	w.run(t, "set", "k", strings.Repeat("v", 2000))
 	w.run(t, "survey", w.env["VEGA_ADDR"]).want(t, exitOK, "~with 1 key", "")
 	w.run(t, "survey", w.env["VEGA_ADDR"], "--max-value-bytes", "1KiB").want(t, exitCondition, "~missing: ", "")
+}
+
+// A server decides by the origin whether a file in the place of its dump.rdb has been restored.
+func TestDump_RecordsTheOriginOfAnRDBFile(t *testing.T) {
+	w := serve(t)
+	for _, flag := range []string{"--live=false", "--live"} {
+		r, err := rdb.NewReader(strings.NewReader(w.run(t, "dump", "-", "--format", "rdb", flag).out))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r.Next(); r.Origin.Cluster == "" || r.Origin.UnixMs == 0 {
+			t.Errorf("dump %s has the origin %+v, want the cluster and the time", flag, r.Origin)
+		}
+	}
 }

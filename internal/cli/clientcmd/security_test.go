@@ -39,7 +39,8 @@ func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
 		t.Fatal(err)
 	}
 	users := filepath.Join(dir, "users.acl")
-	writeFile(t, users, fmt.Sprintf("user default off\nuser reader on %s #%s\nuser shop on ~shop:* +set #%[2]s\n",
+	writeFile(t, users, fmt.Sprintf("user default off\nuser reader on %s #%s\nuser shop on ~shop:* +set #%[2]s\n"+
+		"user tester on ~bench:* +@read +@write #%[2]s\n",
 		authtest.Reader(""), hash), 0o600)
 	w := serve(t, func(c *vegadb.Config) { c.UsersFile = users })
 
@@ -57,8 +58,11 @@ func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
 	for _, want := range []string{`~user shop may not run 'cas' on the key "k"`, "~needs a rule ~PATTERN"} {
 		w.run(t, "--timeout", "1m", "--user", "shop", "cas", "k", "0", "v").want(t, exitDenied, "", want)
 	}
-	// The benchmark must log in too. Workload c only reads, so reader may run it.
-	w.run(t, "--timeout", "1m", "--user", "reader", "bench", "--protocol", "resp", "--no-load", "--records", "10", "--count", "10", "-c", "1", "-w", "c").want(t, exitOK, "~run ", "~")
+	// The benchmark must log in too, and needs no keys outside its prefix.
+	bench := w.run(t, "--timeout", "1m", "--user", "tester", "bench", "--protocol", "resp", "--records", "10", "--count", "10", "-c", "1", "-w", "e")
+	if bench.want(t, exitOK, "~run ", "~"); strings.Contains(bench.out, "errors") {
+		t.Errorf("bench printed %s, want no errors", bench.out)
+	}
 
 	// A password file works as well, but draws a warning if other users can read it.
 	delete(w.env, "VEGA_PASSWORD")

@@ -193,10 +193,11 @@ func (c *caller) prepare(i int, kind Kind, record int64) {
 	*op = Op{Kind: kind, Record: record, Key: op.Key[:0], Got: op.Got[:0]}
 	c.reportKinds[i] = kind
 	if kind == Scan {
+		op.Key = append(op.Key, c.run.cfg.Prefix...)
 		op.Limit = 1 + c.rng.IntN(MaxScan)
 		return
 	}
-	op.Key = appendKey(op.Key, record, c.run.cfg.KeySize)
+	op.Key = appendKey(op.Key, c.run.cfg.Prefix, record, c.run.cfg.KeySize)
 	if kind != Read && kind != Delete {
 		op.Value = c.values.next(op.Key)
 	}

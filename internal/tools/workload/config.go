@@ -12,6 +12,7 @@ type Config struct {
 	Mix          Mix
 	Distribution Distribution // defaults to the distribution of the mix
 	Records      int64        // number of records to load, or that already exist
+	Prefix       string       // of all keys that the run reads, writes or deletes
 	KeySize      int          // in bytes; keys are longer if the record number does not fit
 	ValueSizes   Sizes
 	Callers      int // number of goroutines, each with one request, batch or pipeline in flight

@@ -10,9 +10,6 @@ import (
 	"strings"
 )
 
-// KeyPrefix is the prefix of every generated key.
-const KeyPrefix = "user"
-
 // Sizes is an inclusive range of sizes in bytes.
 type Sizes struct{ Min, Max int }
 
@@ -43,11 +40,11 @@ const maxValueSize = 64 << 20
 
 // appendKey appends the record's key to dst. The record number is padded with zeros to make the key
 // size bytes long. The key is longer if the prefix and the number do not fit.
-func appendKey(dst []byte, record int64, size int) []byte {
-	dst = append(dst, KeyPrefix...)
+func appendKey(dst []byte, prefix string, record int64, size int) []byte {
+	dst = append(dst, prefix...)
 	var digits [20]byte
 	number := strconv.AppendInt(digits[:0], record, 10)
-	for n := size - len(KeyPrefix) - len(number); n > 0; n-- {
+	for n := size - len(prefix) - len(number); n > 0; n-- {
 		dst = append(dst, '0')
 	}
 	return append(dst, number...)

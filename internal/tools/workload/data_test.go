@@ -17,14 +17,14 @@ import (
 // A key is "user" followed by the record number, padded with zeros to the requested size. If the
 // number does not fit, the key grows instead of being truncated.
 func TestKeys_AreDistinctAndHaveTheRequestedSize(t *testing.T) {
-	if got := string(appendKey(nil, 42, 16)); got != "user000000000042" {
+	if got := string(appendKey(nil, "user", 42, 16)); got != "user000000000042" {
 		t.Fatalf("key of record 42 with size 16 = %q, want user000000000042", got)
 	}
-	if got := string(appendKey(nil, 123456, 6)); got != "user123456" {
+	if got := string(appendKey(nil, "user", 123456, 6)); got != "user123456" {
 		t.Fatalf("key of record 123456 with size 6 = %q, want user123456", got)
 	}
 	// The report must show the real size of the longest key (record 1000), not the requested size.
-	if got := newReport(&Config{Records: 1001, KeySize: 5}).Settings.KeySize; got != len("user1000") {
+	if got := newReport(&Config{Records: 1001, Prefix: "user", KeySize: 5}).Settings.KeySize; got != len("user1000") {
 		t.Errorf("reported key size for 1001 records = %d, want 8, the length of user1000", got)
 	}
 }

@@ -119,7 +119,7 @@ func (c *nativeConn) writeBatch(ctx context.Context, ops []Op) {
 	}
 }
 
-// scanner is an iterator over all entries that stays open between scans, so that each scan can
+// scanner is an iterator over all records that stays open between scans, so that each scan can
 // resume where the previous one stopped.
 type scanner struct {
 	ctx  context.Context // the context of the phase that started the iteration
@@ -136,7 +136,8 @@ func (c *nativeConn) continueScan(ctx context.Context, op *Op) {
 	}
 	for op.Scanned < op.Limit {
 		if c.scan == nil {
-			next, stop := iter.Pull2(c.client.Scan(ctx, client.WithPageSize(MaxScan/2)))
+			entries := c.client.Scan(ctx, client.WithPrefix(string(op.Key)), client.WithPageSize(MaxScan/2))
+			next, stop := iter.Pull2(entries)
 			c.scan = &scanner{ctx, next, stop}
 		}
 		_, err, more := c.scan.next()

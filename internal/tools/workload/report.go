@@ -27,6 +27,7 @@ type Settings struct {
 	Shares       map[string]float64 `json:"shares"`
 	Distribution Distribution       `json:"distribution"`
 	Records      int64              `json:"records"`
+	Prefix       string             `json:"prefix"`
 	KeySize      int                `json:"key_size"`
 	ValueSize    string             `json:"value_size"`
 	Callers      int                `json:"callers"`
@@ -99,10 +100,10 @@ func newReport(c *Config) *Report {
 			shares[k.String()] = c.Mix.Shares[k]
 		}
 	}
-	longestKey := appendKey(nil, c.Records-1, c.KeySize)
+	longestKey := appendKey(nil, c.Prefix, c.Records-1, c.KeySize)
 	return &Report{Settings: Settings{
 		Workload: c.Mix.Name, Shares: shares, Distribution: c.Distribution, Records: c.Records,
-		KeySize: len(longestKey), ValueSize: c.ValueSizes.String(),
+		Prefix: c.Prefix, KeySize: len(longestKey), ValueSize: c.ValueSizes.String(),
 		Callers: c.Callers, Batch: c.Batch, Pipeline: c.Pipeline, Rate: c.Rate,
 		WarmupS: c.Warmup.Seconds(), DurationS: c.Duration.Seconds(), Count: c.Count,
 		Verify: c.Verify, Seed: c.Seed,

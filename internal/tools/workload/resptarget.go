@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 
@@ -167,13 +168,25 @@ func (c *respConn) request(ops []Op, batch bool) {
 		case Read:
 			c.conn.SendBytes("GET", op.Key)
 		case Scan:
-			c.conn.SendBytes("SCAN", c.cursor, []byte("COUNT"), strconv.AppendInt(nil, int64(op.Limit), 10))
+			c.conn.Send("SCAN", string(c.cursor), "COUNT", strconv.Itoa(op.Limit), "MATCH", prefixPattern(op.Key))
 		case Delete:
 			c.conn.SendBytes("DEL", op.Key)
 		default:
 			c.conn.SendBytes("SET", op.Key, op.Value)
 		}
 	}
+}
+
+// prefixPattern returns the glob pattern for the keys that begin with prefix.
+func prefixPattern(prefix []byte) string {
+	var pattern []byte
+	for _, b := range prefix {
+		if strings.IndexByte(`\*?[`, b) >= 0 {
+			pattern = append(pattern, '\\')
+		}
+		pattern = append(pattern, b)
+	}
+	return string(pattern) + "*"
 }
 
 // batchRequest writes a single MGET, DEL or MSET for ops, which are all of the same kind.

@@ -134,8 +134,12 @@ func (s *respServer) execute(w *resp.Writer, args [][]byte) {
 		}
 		w.OK()
 	case "SCAN":
-		// The command is SCAN cursor COUNT n. The reply has an arbitrary cursor and any n keys.
+		// The command is SCAN cursor COUNT n MATCH pattern. The reply has an arbitrary cursor and any n keys.
 		count, _ := strconv.Atoi(string(args[3]))
+		if len(args) != 6 || string(args[5]) != "user*" {
+			w.Error(resp.Err("the scan is not limited to the prefix"))
+			break
+		}
 		w.Array(2)
 		w.BulkString("7")
 		w.Array(min(count, len(s.values)))

@@ -99,7 +99,7 @@ func testConfig(t *testing.T, mix string) Config {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Config{Mix: m, Records: 500, KeySize: 16, ValueSizes: Sizes{16, 64}, Callers: 4, Load: true, Count: 4000, Seed: 1}
+	return Config{Mix: m, Records: 500, Prefix: "user", KeySize: 16, ValueSizes: Sizes{16, 64}, Callers: 4, Load: true, Count: 4000, Seed: 1}
 }
 
 func TestRun_SendsTheConfiguredMix(t *testing.T) {
@@ -411,7 +411,7 @@ func TestReport_CanBeMarshaledAndPlotted(t *testing.T) {
 
 func BenchmarkCallerOverhead(b *testing.B) {
 	m, _ := ParseMix("a")
-	cfg := Config{Mix: m, Records: 1e6, KeySize: 16, ValueSizes: Sizes{64, 64}, Callers: 1, Seed: 1}
+	cfg := Config{Mix: m, Records: 1e6, Prefix: "user", KeySize: 16, ValueSizes: Sizes{64, 64}, Callers: 1, Seed: 1}
 	if err := cfg.complete(); err != nil {
 		b.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import "context"
 type Op struct {
 	Kind   Kind
 	Record int64  // record number
-	Key    []byte // empty for Scan
+	Key    []byte // for Scan, the prefix of the keys
 	Value  []byte // value to write
 	Limit  int    // number of entries to scan
 
