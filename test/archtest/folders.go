@@ -28,7 +28,7 @@ var mayImport = map[string]string{
 	"cli/redisconf": "auth command types",
 	"cli/routercmd": "cli/commandline app server/adminport/process",
 	"cli/clientcmd": "cli/commandline client cluster/status command command/syntax changelog memscan " +
-		"recovery/... tools/... types",
+		"nodeclient recovery/... tools/... types",
 
 	".":          "app cluster/status node server/adminport server/dumpfile server/metrics recovery/backup",
 	"vegadbtest": ". node",

@@ -191,7 +191,7 @@ func (f *File) Check(ctx context.Context) error {
 // fail records and returns the failure of a save. The caller must hold f.mu.
 func (f *File) fail(err error) error {
 	f.status.LastError = err.Error()
-	f.Logger.Error("cannot refresh the RDB file, so Redis and backup jobs may find old data", "file", f.Path, "err", err)
+	f.Logger.Error("cannot refresh the RDB file, so Redis may find old data", "file", f.Path, "err", err)
 	return resp.Errf("cannot refresh %s: %s", f.Path, resp.OneLine(err.Error()))
 }
 
