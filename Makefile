@@ -193,16 +193,16 @@ test-integration: ## Run all unit tests, including the slow ones, and test serve
 .PHONY: test-race
 test-race: ## Run the most concurrent packages under the race detector.
 ## Use RACE=./... for all packages. Requires a C compiler.
-	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -timeout 30m $(RACE)
-	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration ./internal/app -run 'TestFailover_|TestRouter_ServesARealCluster|TestPipeline_|TestStream_|TestBundle_'
-	CGO_ENABLED=1 $(call TEST_IN,embedded) -race -tags invariants,integration -run LargeValues
-	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -run 'Writers|Copies|Remaining|Concurren' ./internal/storage/store
+	$(REQUIRE_TESTS) scripts/go-race.sh test -tags invariants,integration -timeout 30m $(RACE)
+	$(REQUIRE_TESTS) scripts/go-race.sh test -tags invariants,integration ./internal/app -run 'TestFailover_|TestRouter_ServesARealCluster|TestPipeline_|TestStream_|TestBundle_'
+	$(REQUIRE_TESTS) scripts/go-race.sh -C test/embedded test -tags invariants,integration -run LargeValues
+	$(REQUIRE_TESTS) scripts/go-race.sh test -tags invariants,integration -run 'Writers|Copies|Remaining|Concurren' ./internal/storage/store
 
 # Setting GOMAXPROCS through -exec keeps it from reaching the compiler.
 .PHONY: test-race-core
 test-race-core: ## Run the engine, the partitions, the table, the log and the scripts under the race
 ## detector with 16 CPUs, as .ci/run does. Requires a C compiler.
-	CGO_ENABLED=1 $(TEST) -race -exec 'env GOMAXPROCS=16' -tags integration -timeout 30m $(RACE_CORE)
+	$(REQUIRE_TESTS) scripts/go-race.sh test -exec 'env GOMAXPROCS=16' -tags integration -timeout 30m $(RACE_CORE)
 
 .PHONY: check
 check: export LINT = all

@@ -5,8 +5,6 @@ package server_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"runtime/debug"
-	"slices"
 	"strings"
 	"testing"
 
@@ -149,15 +147,10 @@ func checkNoAllocs(t *testing.T, c *harness.Conn, requests ...[]byte) {
 		})
 		// Invariant checks may allocate, and the race detector makes sync.Pool drop items at
 		// random.
-		if allocs != 0 && !invariants.Enabled && !hasRaceDetector() {
+		if allocs != 0 && !invariants.Enabled && !suite.HasRaceDetector() {
 			t.Errorf("%q: %v allocations per command, want 0", request, allocs)
 		}
 	}
-}
-
-func hasRaceDetector() bool {
-	info, _ := debug.ReadBuildInfo()
-	return slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
 // On a node with peers, reads must not allocate, whether or not they wait for a read barrier.

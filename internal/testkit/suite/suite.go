@@ -7,6 +7,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -73,3 +74,9 @@ func SetParallelism(n int) {
 // heavily but keep a small heap, so with the default setting they would collect very often. Call it
 // from TestMain.
 func ReduceGCFrequency() { debug.SetGCPercent(400) }
+
+// HasRaceDetector reports whether the tests were built with -race, which changes what they allocate.
+func HasRaceDetector() bool {
+	info, _ := debug.ReadBuildInfo()
+	return slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
