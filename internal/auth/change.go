@@ -79,7 +79,7 @@ func (m *Manager) reuseConfiguredHashes(d dialect, name string, rules []string) 
 		if _, hashed := d.hashed[password]; !isPassword || hashed {
 			continue
 		}
-		if same := configured.passwords.matching(password, derive); len(same) > 0 {
+		if same := configured.passwords.matching(password, m.derive); len(same) > 0 {
 			d.hashed[password] = same[0]
 		}
 	}
@@ -130,12 +130,12 @@ func (m *Manager) Replace(ctx context.Context, by *User, text string) (changed b
 // argument.
 func (m *Manager) change(ctx context.Context, by *User, edit func(userSet) (userSet, error)) error {
 	return m.exclusively(ctx, func(ctx context.Context) error {
-		return m.updateFor(ctx, by, func(stored userSet) (userSet, error) {
+		return m.updateFor(ctx, by, func(stored userSet, steps lineage) (userSet, lineage, error) {
 			next, err := edit(maps.Clone(stored))
 			if err != nil {
-				return nil, err
+				return nil, nil, err
 			}
-			return next, m.checkAdministrator(stored, next)
+			return next, steps, m.checkAdministrator(stored, next)
 		})
 	})
 }
@@ -150,19 +150,19 @@ func (m *Manager) checkAdministrator(stored, next userSet) error {
 	return nil
 }
 
-// updateFor is like update but acts on behalf of a client. This node may have been isolated, and
+// updateFor is updateWithLineage on behalf of a client. This node may have been isolated, and
 // therefore out of date, when it checked the client's permissions. updateFor first catches up with
 // the cluster and then verifies that the client's user has not changed. Otherwise an administrator
 // who has been deleted, or whose password has been revoked, could still create a new administrator.
-func (m *Manager) updateFor(ctx context.Context, by *User, edit func(userSet) (userSet, error)) error {
+func (m *Manager) updateFor(ctx context.Context, by *User, edit editFunc) error {
 	if err := m.Sync(ctx); err != nil {
 		return err
 	}
-	return m.update(ctx, by.Name, func(stored userSet) (userSet, error) {
+	return m.updateWithLineage(ctx, by.Name, func(stored userSet, steps lineage) (userSet, lineage, error) {
 		if m.changedSince(by, time.Now()) {
-			return nil, errAuthorChanged
+			return nil, nil, errAuthorChanged
 		}
-		return edit(stored)
+		return edit(stored, steps)
 	})
 }
 
@@ -179,9 +179,10 @@ func (m *Manager) Load(ctx context.Context, by *User) error {
 			return err
 		}
 		var loaded userSet
-		err = m.updateFor(ctx, by, func(stored userSet) (_ userSet, err error) {
+		err = m.updateFor(ctx, by, func(stored userSet, steps lineage) (_ userSet, _ lineage, err error) {
 			loaded, err = m.complete(file, requirePass{settings.RequirePass, m.required.edited}, stored, stored)
-			return loaded, err
+			// The step tells the other nodes that these changes come from a file.
+			return loaded, steps.with(m.stepTo(loaded, m.required.appliesTo(file))), err
 		})
 		if err != nil {
 			return err

@@ -115,8 +115,12 @@ func (m *Manager) setProblem(err error) error {
 // bySettings is the author, in log messages, of the changes that come from the configured users.
 const bySettings = "this node's settings"
 
+// causeWithdrawn is the plan.cause of a late edit, and of an edit that grants a withdrawn login.
+const causeWithdrawn = "the cluster may already have applied this edit and then changed the users again"
+
 // A plan describes how the edits of a node's configured users change the stored users.
 type plan struct {
+	previous   userSet // the stored users that next replaces
 	next       userSet // the users to store
 	steps      lineage // the lineage to store
 	configured userSet
@@ -151,7 +155,7 @@ func (m *Manager) applyFile(ctx context.Context) error {
 // m.changing.
 func (m *Manager) plan(file userSet, required requirePass, stored userSet, steps lineage) (p plan, err error) {
 	before := m.record.configured
-	p = plan{next: stored, steps: steps, configured: before, applied: before}
+	p = plan{previous: stored, next: stored, steps: steps, configured: before, applied: before}
 	switch unset := m.started.UsersFile == "" && len(file) == 0 && required.password == ""; {
 	case unset && stored.unprotected():
 		return plan{next: stored, steps: steps, configured: stored, applied: stored}, nil
@@ -174,13 +178,16 @@ func (m *Manager) plan(file userSet, required requirePass, stored userSet, steps
 		return p, err
 	}
 	usesRequirePass := required.appliesTo(file)
-	kind := steps.classify(m.stepTo(p.configured, usesRequirePass))
+	kind := newEdit // a standalone node's file cannot be behind another node's
+	if m.started.HasPeers() {
+		s := m.stepTo(p.configured, usesRequirePass)
+		kind = steps.classify(s, m.history.hasReached(s.to))
+	}
 	p.next = maps.Clone(stored)
 	p.applied = maps.Clone(p.configured)
 	for _, name := range before.differing(p.configured) {
-		e := m.editOf(name, p.configured[name], stored[name])
+		e := m.editOf(name, p.configured[name], stored[name], kind)
 		e.isRequirePass = name == DefaultName && required.edited && file.usesRequirePass()
-		e.isLate = kind == lateEdit
 		if e.isRequirePass && !e.standalone {
 			// The lineage cannot recognize an old requirepass, so no withdrawn password may return.
 			e.lost = m.history.of(name, true)
@@ -193,62 +200,58 @@ func (m *Manager) plan(file userSet, required requirePass, stored userSet, steps
 		p.applied.set(name, applied)
 	}
 	if len(p.applied.differing(p.configured)) > 0 {
-		p.cause = "the cluster may already have applied this edit and then changed the users again"
+		p.cause = causeWithdrawn
 	}
-	isHeld := p.holdIfOutdated(kind, before, stored, usesRequirePass)
-	p, err = m.guard(p, stored)
-	if !isHeld && kind != lateEdit {
+	if kind == lateEdit {
+		p.holdLate(before, usesRequirePass)
+	}
+	p, err = m.guard(p)
+	if kind != lateEdit {
 		p.steps = steps.with(m.stepTo(p.applied, usesRequirePass))
 	}
 	return p, err
 }
 
-// stepTo returns the step from the recorded users to configured. A standalone node keeps no lineage,
-// because its file cannot be behind another node's. The caller must hold m.changing.
+// stepTo returns the step from the recorded users to configured. The caller must hold m.changing.
 func (m *Manager) stepTo(configured userSet, usesRequirePass bool) step {
-	if !m.started.HasPeers() || len(m.record.configured) == 0 {
+	if len(m.record.configured) == 0 {
 		return step{}
 	}
 	return step{versionOf(m.record.configured, usesRequirePass), versionOf(configured, usesRequirePass)}
 }
 
-// holdIfOutdated withholds the whole edit if the file is evidently out of date, and reports whether
-// it did. A late edit must not change anything a second time. A backward edit may be an old file or
-// a deliberate one, for example after a temporary user, so it may take logins away but not grant any.
-func (p *plan) holdIfOutdated(kind editKind, before, stored userSet, usesRequirePass bool) bool {
+// holdLate withholds the whole of a late edit, unless the cluster already agrees with it. Such an edit
+// must not change anything a second time.
+func (p *plan) holdLate(before userSet, usesRequirePass bool) {
 	edited := before.differing(p.configured)
 	if usesRequirePass { // the default user is not part of the lineage
 		edited = slices.DeleteFunc(edited, func(name string) bool { return name == DefaultName })
 	}
 	isOutdated := func(name string) bool {
-		next, current := p.next[name], stored[name]
-		grantsLogin := next != nil && next.CanLogIn() && (current == nil || !current.acceptsAll(next.credentials))
 		isWithheld := !p.applied[name].equal(p.configured[name])
-		return isWithheld || grantsLogin || (kind == lateEdit && !next.equal(current))
+		return isWithheld || !p.next[name].equal(p.previous[name])
 	}
-	if kind == newEdit || !slices.ContainsFunc(edited, isOutdated) {
-		return false
+	if !slices.ContainsFunc(edited, isOutdated) {
+		return
 	}
 	for _, name := range edited {
-		p.next.set(name, stored[name])
+		p.next.set(name, p.previous[name])
 		p.applied.set(name, before[name])
 	}
-	p.cause = "the cluster may already have applied this edit and then changed the users again"
-	if kind == backwardEdit {
-		p.cause = "it is an earlier version of the file, which would restore a revoked login"
-	}
-	return true
+	p.cause = causeWithdrawn
 }
 
 // editOf returns the edit that turns the named user's recorded line into now. The caller must hold
 // m.changing.
-func (m *Manager) editOf(name string, now, stored *User) userEdit {
+func (m *Manager) editOf(name string, now, stored *User, kind editKind) userEdit {
 	before := m.record.configured[name]
-	// An edit may restore a password that an earlier edit removed, but not over a client's change.
+	// Only a new version of the file may restore a login that a command has withdrawn and the file has
+	// then dropped, and not over a client's later change.
 	loginChanged := before != nil && stored != nil && !before.HasSameLogin(stored)
 	return userEdit{
-		before: before, now: now, stored: stored, lost: m.history.of(name, loginChanged),
-		standalone: !m.started.HasPeers(), derive: m.derive,
+		before: before, now: now, stored: stored,
+		lost:       m.history.of(name, loginChanged || kind == backwardEdit),
+		standalone: !m.started.HasPeers(), isLate: kind == lateEdit, derive: m.derive,
 	}
 }
 
@@ -270,7 +273,8 @@ const errWouldOpen = constError("the default user has a password or is disabled,
 
 // guard withholds the parts of a plan that would open the cluster to clients without a password, or
 // remove its last administrator. The caller must hold m.changing.
-func (m *Manager) guard(p plan, stored userSet) (plan, error) {
+func (m *Manager) guard(p plan) (plan, error) {
+	stored := p.previous
 	withhold := func(name, cause string) {
 		p.next.set(name, stored[name])
 		p.applied.set(name, m.record.configured[name])
@@ -299,12 +303,16 @@ func (m *Manager) guard(p plan, stored userSet) (plan, error) {
 func (m *Manager) accept(file userSet, p plan) {
 	edited := m.record.configured.differing(p.applied)
 	for _, name := range edited {
-		before, now := m.record.configured[name], p.applied[name]
+		before := m.record.configured[name]
+		// What a file has withdrawn, this file may grant again. That does not apply to requirepass.
+		if name != DefaultName || !m.required.appliesTo(file) {
+			m.history.forget(before)
+			m.history.forget(p.previous[name])
+		}
 		if p.next[name].equal(p.configured[name]) {
 			m.history.settle(name, before)
-		} else if before != nil && now != nil && before.enabled && !now.enabled {
-			m.history.forget(name, enabled) // the file has disabled the user, so it may enable it again
 		}
+		m.history.clearReached()
 	}
 	m.file = file
 	m.record.configured = p.applied

@@ -67,8 +67,10 @@
 //   - A restart or reload never enables unauthenticated access to a cluster that requires a login.
 //     A node with requirepass does not start to serve without a password.
 //   - A user or password that an edit removes from the users file is revoked, unless it belongs to
-//     the last administrator or the file is out of date (lineage.go). Manager.Problem then reports
-//     it. Lines that were not edited change nothing (merge.go).
+//     the last administrator or the edit is late (lineage.go). Manager.Problem then reports it.
+//     Lines that were not edited change nothing (merge.go).
+//   - A return to an earlier users file is an ordinary edit, except that it never restores a login
+//     that a command has withdrawn (history.go).
 //   - Changes are atomic: either all the affected users are updated or none are.
 //   - A User is an immutable snapshot. Code that acts on a user's behalf later must call
 //     Users.Current to obtain the current permissions.

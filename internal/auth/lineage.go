@@ -43,17 +43,26 @@ const (
 	backwardEdit          // the edit returns to a file that preceded this node's previous file
 )
 
-func (l lineage) classify(s step) editKind {
-	wasReplaced := slices.ContainsFunc(l, func(old step) bool { return old.from == s.to })
+// classify returns the kind of the edit s. wasReached reports whether the cluster has adopted s.to
+// while this node's file was s.from, in which case s is late even if the cluster has since gone back.
+func (l lineage) classify(s step, wasReached bool) editKind {
+	wasReplaced := l.replacedAt(s.to) >= 0
+	// No steps lead from s.to to s.from if another node has already gone back part of the way.
+	isEarlier := l.leads(s.to, s.from) || (wasReplaced && l.replacedAt(s.to) < l.replacedAt(s.from))
 	switch {
 	case s.from == s.to:
 		return newEdit
-	case l.leads(s.to, s.from):
+	case isEarlier && !wasReached:
 		return backwardEdit
 	case wasReplaced || l.leads(s.from, s.to):
 		return lateEdit
 	}
 	return newEdit
+}
+
+// replacedAt returns the position of the first step that replaced v, or -1.
+func (l lineage) replacedAt(v fileVersion) int {
+	return slices.IndexFunc(l, func(s step) bool { return s.from == v })
 }
 
 // leads reports whether a series of steps leads from one version to another.

@@ -303,12 +303,19 @@ func (m *Manager) trackChanges(document string, revision uint64) {
 	oldPart, newPart := changedParts(m.document, document)
 	before, _ := m.parseLines(linesNotIn(oldPart, newPart))
 	after, _ := m.parseLines(linesNotIn(newPart, oldPart))
-	// Revisions are skipped by a snapshot, for example, so any user may have changed.
+	state := byCommand
+	// An edit of a users file changes the users and the lineage in the same revision.
+	if steps := lineageOf(document); len(steps) > 0 && !slices.Equal(steps, lineageOf(m.document)) {
+		state = byFile
+		m.history.reach(steps[len(steps)-1].to)
+	}
+	// Revisions are skipped by a snapshot, for example, so any user may have changed in any way.
 	if revision > m.revision+1 {
-		m.history.add(anyUser, unknownTraits)
+		state = byCommand
+		m.history.add(anyUser, unknownTraits, state)
 	}
 	for name, u := range before {
-		m.history.compare(name, u, after[name])
+		m.history.compare(name, u, after[name], state)
 	}
 }
 
@@ -382,10 +389,11 @@ func (m *Manager) update(ctx context.Context, by string, edit func(stored userSe
 	})
 }
 
+// An editFunc returns the users and the lineage that replace the stored ones.
+type editFunc func(stored userSet, steps lineage) (userSet, lineage, error)
+
 // updateWithLineage is like update, but edit can also change the lineage of the users file.
-func (m *Manager) updateWithLineage(
-	ctx context.Context, by string, edit func(userSet, lineage) (userSet, lineage, error),
-) error {
+func (m *Manager) updateWithLineage(ctx context.Context, by string, edit editFunc) error {
 	for {
 		document, revision := m.Document()
 		stored, err := m.parseStored(document)

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -169,30 +170,80 @@ func TestFile_EachEditCanBeAppliedAtAnotherNode(t *testing.T) {
 	})
 }
 
-func TestFile_EarlierFileRevivesNothingButCanRemoveAUser(t *testing.T) {
-	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
-		first := opsWith("a") + "user gone on >a\n"
-		r.add(first, "")
-		n := r.add(first, "")
-		for _, file := range []string{opsWith("b"), opsWith("b") + "user tmp on >a\n", opsWith("b")} {
-			for _, n := range r.nodes {
-				n.edit(file)
-				apply(n)
-				n.wantProblem("")
-			}
-		}
-		r.wantPasswords("tmp", "")
-		n.edit(first)
+// applyEverywhere gives each node the file in turn.
+func (r *fakeMeta) applyEverywhere(file string, apply func(*testNode)) {
+	for _, n := range r.nodes {
+		n.edit(file)
 		apply(n)
-		n.wantProblem("would add gone, change the credentials of ops")
-		r.wantPasswords("gone", "")
-		r.wantPasswords("ops", "b")
-		// ACL LOAD makes the earlier file the current one, for the other node as well.
-		must(t, n.Load(t.Context(), everybody))
-		r.nodes[0].edit(first)
-		apply(r.nodes[0])
-		r.nodes[0].wantProblem("")
-		r.wantPasswords("ops", "a")
+	}
+}
+
+func TestFile_RevertAppliesLikeAnyOtherEdit(t *testing.T) {
+	for _, lines := range [][2]string{
+		{"user e on >a\n", "user e on >b\nuser intern on >a ~* &* +@all\n"},
+		{"user e on >a\n", "user e off >a\n"},
+		{"user e on >a +get\n", "user e on >a\n"},
+		{"user e on nopass\n", "user e on >a\n"},
+		{"user e on >a\n", ""},
+	} {
+		for _, loads := range []bool{false, true} {
+			withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
+				first := r.add(opsWith("a")+lines[0], "")
+				r.add(opsWith("a")+lines[0], "")
+				for i := 1; i <= 4; i++ {
+					file := opsWith("a") + lines[i%2]
+					if loads && i == 1 {
+						first.edit(file)
+						must(t, first.Load(t.Context(), everybody))
+					}
+					r.applyEverywhere(file, apply)
+					for _, n := range r.nodes {
+						n.wantProblem("")
+						if stored, _, _ := n.latest(); len(stored.differing(n.file)) > 0 {
+							t.Fatalf("after edit %d, the users are\n%swant\n%s", i, stored, file)
+						}
+					}
+					slices.Reverse(r.nodes) // the other node is the first to apply the next edit
+				}
+			})
+		}
+	}
+}
+
+// The file records what a command has withdrawn, and is then reverted.
+func TestFile_RevertDoesNotRestoreWhatACommandWithdrew(t *testing.T) {
+	for rules, line := range map[string]string{
+		"resetpass >b": "user e on >b\n", "off": "user e off >a\n", "reset": "",
+	} {
+		withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
+			first := opsWith("a") + "user e on >a\n"
+			r.add(first, "")
+			n := r.add(first, "")
+			n.setUser("e " + rules)
+			r.applyEverywhere(opsWith("a")+line+"user intern on >a\n", apply)
+			r.applyEverywhere(first, apply)
+			n.wantProblem("was not applied")
+			r.wantPasswords("e", "")
+			r.wantPasswords("intern", "")
+		})
+	}
+}
+
+func TestFile_RevertedEditThatArrivesLateChangesNothing(t *testing.T) {
+	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
+		good := opsWith("a") + "user e on >a\n"
+		bad := opsWith("a") + "user e on >b\nuser intern on >a\n"
+		first := r.add(good, "")
+		late := r.add(good, "")
+		for _, file := range []string{bad, good} {
+			first.edit(file)
+			apply(first)
+		}
+		late.edit(bad)
+		apply(late)
+		late.wantProblem("would change the credentials of e, add intern")
+		r.wantPasswords("e", "a")
+		r.wantPasswords("intern", "")
 	})
 }
 
@@ -268,10 +319,8 @@ func TestRecord_CorruptionBlocksEdits(t *testing.T) {
 	})
 }
 
-// Under systemd, a node reads a copy of its users file that was made at startup. It therefore
-// cannot see that another node has already applied the edit that it will find at its next startup.
-// In this test, a client deletes the user that such an edit added, and the late node must not add
-// the user again.
+// An edit reaches one node late. A client has deleted the user that the edit added, and the late
+// node must not add the user again.
 func TestFile_AnEditIsAppliedAtMostOnce(t *testing.T) {
 	edited := opsWith("a") + "user visitor on >a ~* &* +@all\n"
 	for name, beforeEdit := range map[string]func(*testNode){

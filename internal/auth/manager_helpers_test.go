@@ -35,6 +35,7 @@ type fakeMeta struct {
 	mu        sync.Mutex
 	revisions []string
 	nodes     []*testNode
+	derive    deriveFunc // replaces PBKDF2 if it is not nil
 }
 
 // testNode simulates a node with its own users file and data directory. It implements Store, the
@@ -96,6 +97,9 @@ func (n *testNode) restart() {
 	// restart.
 	m, err := NewManager(types.Table(), n.files, new(n.settings), slog.New(slog.NewTextHandler(&n.log, nil)))
 	must(n.meta.t, err)
+	if n.meta.derive != nil {
+		m.derive = n.meta.derive
+	}
 	n.Manager = m
 	m.Attach(n)
 	// The first node to start supplies revision 1. Revision r is stored at index r-1.

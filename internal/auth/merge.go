@@ -9,19 +9,18 @@ import (
 // three-way merge, so whatever the edit does not touch stays as it is in the cluster. For example,
 // with the passwords A, B and C:
 //
-//	before  now  stored  result
-//	A       A    B       B     No edit. A client replaced A, which must not come back.
-//	A       B    A       B     The edit is applied to the whole cluster.
-//	A       B    B       B     Another node has already applied the same edit.
-//	A       B    A, C    B, C  C was added by a client, and the edit does not remove it.
-//	A       B    C       B     A client replaced A with C, which a file that this node never read may
-//	                           have listed. (C stays if another node's file granted it.)
-//	A       B    C       C     The same, but B was valid in between. The file has arrived late.
+//	before  now   stored  result
+//	A       A     B       B        No edit. A client replaced A, which must not come back.
+//	A       B     A       B        The edit is applied to the whole cluster.
+//	A       B     B       B        Another node has already applied the same edit.
+//	A       A, B  A, C    A, B, C  The edit removes nothing, so C, which a client added, stays.
+//	A       B     A, C    B        C may be another hash of A, so only what the line lists remains.
+//	A       B     C       B        The same. (C stays if another node's file granted it.)
+//	A       B     C       C        B was valid in between. The file has arrived late.
 //
 // The last two rows differ only in the cluster's history (see history.go). The file's modification
-// time cannot tell them apart, because systemd gives the process a copy made at startup, and
-// because a file may reach a node late. A whole file that the cluster has left behind is recognized
-// separately (see lineage.go).
+// time cannot tell them apart, because a file may reach a node late. A whole file that the cluster
+// has left behind is recognized separately (see lineage.go).
 //
 // What an edit takes away is always taken away. What it grants is withheld if the cluster has
 // granted and withdrawn it before, or if the node cannot rule that out. A withheld grant remains
@@ -102,7 +101,7 @@ func (e userEdit) revivesUser() bool {
 
 // isUncertain reports whether another node may have applied the edit without this node's knowledge.
 func (e userEdit) isUncertain() bool {
-	return !e.standalone && (slices.Contains(e.lost, unknownTraits) || slices.Contains(e.lost, oldChange))
+	return !e.standalone && slices.Contains(e.lost, unknownTraits)
 }
 
 // mayGrant reports whether the user is known not to have lost the trait.
@@ -160,13 +159,16 @@ func (e userEdit) mergePasswords(before credentials) (next, applied credentials)
 		before.enabled = applied.enabled
 		return next, before
 	}
-	// If a removed password is already gone, and the line does not name its successor, the file that
-	// this node never read may have named it. The edit would then remove the successor as well.
-	hidesRemoval := !e.isLate && len(granted) == len(added) && len(removed.without(next.passwords)) > 0
 	for _, p := range removed {
 		next.passwords = next.passwords.without(next.passwords.sameAs(p, e.derive))
 	}
-	if replacesAll := len(granted) > 0 && e.replacesAll(len(removed) > 0); replacesAll || hidesRemoval {
+	// Hashes with different salts cannot be compared, so an edit that removes a password also revokes
+	// those that the line does not list, unless there are signs that the edit is late.
+	seemsLate := e.isLate || len(withheld) > 0
+	// requirepass holds only one password, and on a standalone node a new line wins over a client.
+	isWhole := e.isRequirePass || (e.standalone && e.before == nil)
+	replacesAll := removesValid || (isWhole && len(granted) > 0)
+	if replacesAll || (len(removed) > 0 && !seemsLate) {
 		var listed passwords
 		for _, p := range e.now.passwords {
 			listed = append(listed, next.passwords.sameAs(p, e.derive)...)
@@ -187,14 +189,4 @@ func (e userEdit) mergePasswords(before credentials) (next, applied credentials)
 		}
 	}
 	return next, applied
-}
-
-// replacesAll reports whether an edit that grants a password also revokes the passwords that the
-// file has never listed.
-func (e userEdit) replacesAll(removes bool) bool {
-	// A standalone node's file cannot be late, so a new line wins over a client.
-	contradicts := e.standalone && e.before == nil
-	// A second hash of the removed password cannot be recognized without the password itself.
-	mayHideRemoved := removes && slices.Contains(e.lost, oldChange)
-	return e.isRequirePass || contradicts || mayHideRemoved
 }

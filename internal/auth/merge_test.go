@@ -18,6 +18,14 @@ import (
 
 type login struct{ user, password string }
 
+// rule returns the rule that grants the password. Every other password is given as a salted hash.
+func (x login) rule() string {
+	if x.password[len(x.password)-1]%2 == 0 {
+		return " >" + x.password
+	}
+	return " #" + saltedHash(x.password, -1)
+}
+
 // logins is a set of logins. It also stands for the users file that lists them.
 type logins map[login]bool
 
@@ -41,7 +49,7 @@ func (l logins) minus(other logins) logins {
 func (l logins) file() string {
 	rules := map[string]string{}
 	for _, x := range l.sorted() {
-		rules[x.user] += " >" + x.password
+		rules[x.user] += x.rule()
 	}
 	text := opsWith("a")
 	for _, user := range slices.Sorted(maps.Keys(rules)) {
@@ -53,6 +61,18 @@ func (l logins) file() string {
 // asOfRelease050 rewrites the node's record as release 0.5.0 would have written it.
 func (n *testNode) asOfRelease050() {
 	n.record = regexp.MustCompile(withdrawnPrefix+".*\n").ReplaceAllString(n.record, "")
+}
+
+// cheapDerive replaces PBKDF2 in the model.
+func cheapDerive(password string, salt []byte, _ int) ([]byte, error) {
+	return derive(string(salt)+password, nil, 0)
+}
+
+// saltedHash returns a hash of password that only cheapDerive can match.
+func saltedHash(password string, salt int) string {
+	p := pwHash{iterations: minIterations, salt: fmt.Appendf(nil, "%016d", salt)}
+	p.hash, _ = cheapDerive(password, p.salt, 0)
+	return p.text()
 }
 
 // fileModel follows one random run.
@@ -72,11 +92,14 @@ type fileModel struct {
 	// applied holds the edits, as pairs of file texts, that some node has applied without a report.
 	applied map[[2]string]bool
 	pending map[*testNode]bool // whether the node's last edit caused a report
-	// relisted holds the logins that a newer file has listed again after their removal.
+	// relisted holds the logins that a newer file may grant again: those that it lists after their
+	// removal, and those that an edit revoked although its node had never listed them.
 	relisted logins
 	seen     map[string]bool // the file texts that some node has read
 	wentBack bool            // whether some node has returned to an earlier file
-	steps    []string
+	// byCommand holds the logins that a command was the last to revoke.
+	byCommand logins
+	steps     []string
 }
 
 func (m *fileModel) newLogin(user string) login {
@@ -93,13 +116,20 @@ func (m *fileModel) observe(n *testNode) (before logins) {
 	before = m.valid
 	m.valid = logins{}
 	for x := range m.all {
-		if u := n.Find(x.user); u != nil && len(u.passwords.matching(x.password, derive)) > 0 {
+		if u := n.Find(x.user); u != nil && len(u.passwords.matching(x.password, cheapDerive)) > 0 {
 			m.valid[x] = true
 		}
 	}
 	maps.Copy(m.revoked, before.minus(m.valid))
+	m.byCommand = m.byCommand.minus(m.valid)
 	m.byFile = m.byFile.minus(before.minus(m.valid))
 	return before
+}
+
+// observeCommand is like observe, after an ACL command.
+func (m *fileModel) observeCommand(n *testNode) {
+	before := m.observe(n)
+	maps.Copy(m.byCommand, before.minus(m.valid))
 }
 
 // publish creates a new version of the file.
@@ -126,12 +156,21 @@ func (m *fileModel) publish() {
 	m.versions = append(m.versions, file)
 }
 
+// revocation returns rules that revoke x, and keep its user's other passwords.
+func (m *fileModel) revocation(x login) string {
+	rules := " resetpass"
+	for _, kept := range m.valid.of(x.user).minus(logins{x: true}).sorted() {
+		rules += kept.rule()
+	}
+	return rules
+}
+
 // command runs a random ACL command.
 func (m *fileModel) command(n *testNode) {
 	line := ""
 	if choice := m.IntN(8); choice == 0 || len(m.valid) == 0 {
 		x := m.newLogin(fmt.Sprint("command", len(m.all)))
-		line = x.user + " on >" + x.password
+		line = x.user + " on" + x.rule()
 	} else if x := m.pick(m.valid); choice == 1 {
 		_, err := n.Delete(m.t.Context(), everybody, []string{x.user})
 		must(m.t, err)
@@ -142,20 +181,23 @@ func (m *fileModel) command(n *testNode) {
 		must(m.t, err)
 		m.deleted[x.user] = true
 		m.steps = append(m.steps, "DELUSER "+x.user)
-		m.observe(n)
+		m.observeCommand(n)
 		if choice == 7 {
 			x = m.newLogin(x.user)
 		}
-		line = x.user + " on >" + x.password
+		line = x.user + " on" + x.rule()
 	} else {
-		fresh := " >" + m.newLogin(x.user).password
-		line = x.user + []string{fresh, " resetpass" + fresh, " <" + x.password, " ~" + x.password}[choice-2]
+		fresh := m.newLogin(x.user).rule()
+		if choice == 2 && m.IntN(2) == 0 { // a second hash, with a salt that the file does not know
+			fresh = " #" + saltedHash(x.password, len(m.steps))
+		}
+		line = x.user + []string{fresh, " resetpass" + fresh, m.revocation(x), " ~" + x.password}[choice-2]
 	}
 	if line != "" {
 		m.steps = append(m.steps, "SETUSER "+line)
 		n.setUser(line)
 	}
-	m.observe(n)
+	m.observeCommand(n)
 }
 
 // rotate replaces a password by commands, and then only in the newest version of the file.
@@ -167,8 +209,8 @@ func (m *fileModel) rotate(n *testNode) {
 	}
 	x := m.newLogin(old.user)
 	m.steps = append(m.steps, fmt.Sprint("rotate ", old, " to ", x))
-	n.setUser(x.user + " >" + x.password + " <" + old.password)
-	m.observe(n)
+	n.setUser(x.user + m.revocation(old) + x.rule())
+	m.observeCommand(n)
 	delete(file, old)
 	file[x] = true
 	m.versions = append(m.versions, file)
@@ -201,6 +243,7 @@ func (m *fileModel) deliver(n *testNode) {
 		n.restart()
 	}
 	revoked := maps.Clone(m.revoked)
+	withdrawn := m.byCommand
 	if forgets {
 		m.unseen[n] = revoked
 	}
@@ -218,16 +261,15 @@ func (m *fileModel) deliver(n *testNode) {
 	isExact := !m.pending[n]
 	isRepeated := isExact && !isStandalone && m.applied[edit]
 	isReversed := isExact && !isStandalone && m.applied[[2]string{edit[1], edit[0]}]
-	isFirstSeen := !m.seen[edit[1]]
+	isFirstSeen := !m.seen[edit[1]] && !m.seen[n.file.String()]
 	for x := range m.all {
 		userRemoved := len(previous.of(x.user)) > 0 && len(file.of(x.user)) == 0
 		isRemoved := removed[x] || userRemoved
 		// The edit removes a password that was already gone, so it may hide the removal of others.
 		isContradicted := len(removed.of(x.user).minus(before)) > 0
 		added := file.minus(previous).of(x.user)
-		grantsAll := len(added.minus(granted)) == 0
-		replaced := !file[x] && ((isContradicted && (isStandalone || !m.byFile[x])) ||
-			(len(granted.of(x.user)) > 0 && (isStandalone || m.unseen[n] != nil)))
+		grantsAll := len(added.minus(m.valid)) == 0
+		replaced := !file[x] && (len(removed.of(x.user)) > 0 || (isStandalone && len(granted.of(x.user)) > 0))
 		replacesValid := len(removed.of(x.user).minus(before)) < len(removed.of(x.user))
 		isNew := file[x] && !previous[x] && !revoked[x]
 		everDeleted := m.deleted[x.user] || slices.ContainsFunc(m.versions, func(l logins) bool {
@@ -242,8 +284,8 @@ func (m *fileModel) deliver(n *testNode) {
 			fail(x, "may have been removed in a file that the node never read, but still works")
 		case granted[x] && !file[x]:
 			fail(x, "was granted, but is not in the file")
-		case granted[x] && isReversed:
-			fail(x, "was revived by an earlier file")
+		case granted[x] && isReversed && withdrawn[x] && !m.unseen[n][x]:
+			fail(x, "was withdrawn by a command, and revived by an earlier file")
 		case before[x] != m.valid[x] && isRepeated:
 			fail(x, "was changed by an edit that the cluster had already applied")
 		case granted[x] && revoked[x] && !m.unseen[n][x] && !isDeliberate:
@@ -259,7 +301,9 @@ func (m *fileModel) deliver(n *testNode) {
 		}
 	}
 	maps.Copy(m.byFile, granted)
+	maps.Copy(m.relisted, before.minus(m.valid).minus(previous))
 	m.seen[edit[1]] = true
+	m.seen[n.Manager.record.configured.String()] = true // a partly applied file is a version too
 	m.pending[n] = isReported
 	if edit[0] != edit[1] && !isRepeated {
 		// A node that returns to a file, or takes another way to it, may make it current again.
@@ -267,6 +311,47 @@ func (m *fileModel) deliver(n *testNode) {
 		if isExact && !isReported && isFirstSeen {
 			m.applied[edit] = true
 		}
+	}
+}
+
+// rollOut gives every node the same file, in random order.
+func (m *fileModel) rollOut(file logins) {
+	m.steps = append(m.steps, fmt.Sprint("all nodes apply ", file.sorted()))
+	for _, i := range m.Perm(len(m.nodes)) {
+		n := m.nodes[i]
+		n.edit(file.file())
+		if m.IntN(2) == 0 {
+			n.restart()
+		} else {
+			_ = n.Reload(m.t.Context()) // Problem reports the same error
+		}
+		synctest.Wait()
+	}
+}
+
+// revise gives all nodes a new version of the file or any earlier one, and checks the outcome. No
+// node is ever behind, so only a command can keep a login of the file from working.
+func (m *fileModel) revise() {
+	previous := m.versions[len(m.versions)-1]
+	if m.IntN(2) == 0 {
+		m.publish()
+	} else {
+		m.versions = append(m.versions, m.versions[m.IntN(len(m.versions))])
+	}
+	file := m.versions[len(m.versions)-1]
+	m.rollOut(file)
+	m.observe(m.nodes[0])
+	for x := range m.all {
+		what := ""
+		switch {
+		case m.valid[x] && previous[x] && !file[x]:
+			what = "was removed from the file, but still works"
+		case !m.valid[x] && file[x] && !m.deleted[x.user] && len(m.byCommand.of(x.user)) == 0:
+			what = "is in the file, but does not work"
+		default:
+			continue
+		}
+		m.t.Fatalf("%v %s after:\n%s", x, what, strings.Join(m.steps, "\n"))
 	}
 }
 
@@ -285,6 +370,13 @@ func TestFile_RemovedPasswordIsRevokedEvenIfACommandSetItAgain(t *testing.T) {
 			n.setUser(secondHash)
 			n.edit(opsWith("b"))
 			must(t, n.Reload(n.meta.t.Context()))
+		},
+		"by a hash that the file has listed with another salt": func(n *testNode) {
+			n.setUser("ops #" + hash(t, "c"))
+			for _, rule := range []string{">a #" + hash(t, "c"), ">a", ">b"} {
+				n.edit(strings.Replace(opsWith("a"), ">a", rule, 1))
+				must(t, n.Reload(n.meta.t.Context()))
+			}
 		},
 		"before an upgrade": func(n *testNode) {
 			n.setUser(secondHash)

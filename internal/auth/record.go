@@ -38,7 +38,7 @@ func (m *Manager) loadRecord() error {
 	_, users, _ := strings.Cut(text, "\n")
 	users, hasHistory := m.history.load(users)
 	if !hasHistory && r.revision > 1 {
-		m.history.add(anyUser, unknownTraits)
+		m.history.add(anyUser, unknownTraits, byCommand)
 	}
 	m.record.configured, err = m.parseLines(users)
 	return err
