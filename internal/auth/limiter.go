@@ -39,6 +39,14 @@ type Limiter struct {
 
 	mu      sync.Mutex
 	buckets map[netip.Addr]bucket // guarded by mu
+	queues  map[netip.Addr]*queue // guarded by mu; only for addresses with calls to Try in progress
+}
+
+// A queue tracks the calls to Try for one address. It is guarded by Limiter.mu.
+type queue struct {
+	calls   int // running or waiting
+	running int
+	turn    sync.Cond // signaled when a call returns
 }
 
 // RejectFunc is called for every attempt that a Limiter rejects. report is true at most once a
@@ -59,29 +67,71 @@ func NewLimiter(perMinute int, clock func() time.Time, onReject RejectFunc) *Lim
 	if perMinute <= 0 {
 		return nil
 	}
-	return &Limiter{perMinute: float64(perMinute), clock: clock, onReject: onReject, buckets: map[netip.Addr]bucket{}}
+	return &Limiter{
+		perMinute: float64(perMinute), clock: clock, onReject: onReject,
+		buckets: map[netip.Addr]bucket{}, queues: map[netip.Addr]*queue{},
+	}
 }
 
-// Take consumes a token for a login attempt from addr. It returns a *LimitedError if none is
-// available.
-func (l *Limiter) Take(addr netip.Addr) error { return l.spend(addr, 1) }
-
-// Refund returns the token consumed by Take. Call it when the login succeeds.
-func (l *Limiter) Refund(addr netip.Addr) { _ = l.spend(addr, -1) }
-
-// spend removes the given number of tokens from addr's bucket, or returns a *LimitedError if the
-// bucket holds less than one token. A negative number is a refund and always succeeds. Zero checks
-// for a lockout without consuming anything.
-func (l *Limiter) spend(addr netip.Addr, tokens float64) error {
+// Take consumes one of addr's tokens. It returns a *LimitedError if none is available.
+func (l *Limiter) Take(addr netip.Addr) error {
 	if l == nil {
 		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.spend(limiterKey(addr), 1)
+}
+
+// Try runs a login from addr and returns its error, consuming a token only if it fails. If addr is
+// locked out, Try returns a *LimitedError instead.
+//
+// No more logins run concurrently than addr has tokens, and the others wait for their outcome. A burst
+// of guesses therefore cannot exceed the limit, and a burst of correct logins is never rejected.
+func (l *Limiter) Try(addr netip.Addr, login func() error) error {
+	if l == nil {
+		return login()
 	}
 	addr = limiterKey(addr)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	q := l.queues[addr]
+	if q == nil {
+		q = &queue{turn: sync.Cond{L: &l.mu}}
+		l.queues[addr] = q
+	}
+	q.calls++
+	defer func() {
+		q.calls--
+		if q.calls == 0 {
+			delete(l.queues, addr)
+		}
+		q.turn.Signal()
+	}()
+	for q.running > 0 && l.level(addr, l.clock()) < float64(q.running+1) {
+		q.turn.Wait()
+	}
+	if err := l.spend(addr, 0); err != nil {
+		return err
+	}
+	q.running++
+	l.mu.Unlock()
+	err := login()
+	l.mu.Lock()
+	q.running--
+	if err != nil {
+		_ = l.spend(addr, 1) // the login started with a token to spare
+	}
+	return err
+}
+
+// spend removes the given number of tokens from addr's bucket, or returns a *LimitedError if the
+// bucket holds less than one token. Zero checks for a lockout without consuming anything. The caller
+// must hold l.mu.
+func (l *Limiter) spend(addr netip.Addr, tokens float64) error {
 	now := l.clock()
 	b := bucket{l.level(addr, now), now, l.buckets[addr].reported}
-	if b.tokens >= 1 || tokens < 0 {
+	if b.tokens >= 1 {
 		b.tokens -= tokens
 		l.store(addr, b)
 		return nil

@@ -12,7 +12,7 @@ import (
 )
 
 // These tests cover Limiter, which limits failed logins with one token bucket per client address.
-// Each login attempt takes a token, and a successful login refunds it. An address without tokens is
+// Each failed login takes a token. An address without tokens is
 // locked out until its bucket refills.
 
 func TestLimiter_ZeroDisablesTheLimit(t *testing.T) {
@@ -22,8 +22,6 @@ func TestLimiter_ZeroDisablesTheLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// Refunding to a disabled limiter must not panic.
-	l.Refund(netip.Addr{})
 }
 
 // IPv4 addresses are limited individually, whereas all IPv6 addresses in a /64 network share one
@@ -89,15 +87,13 @@ func TestLimiter_AddressNeverExceedsItsRate(t *testing.T) {
 			step := time.Duration(rapid.IntRange(-5, 10).Draw(t, "seconds")) * time.Second
 			now = now.Add(step)
 			elapsed += max(0, step)
-			if l.Take(addr) != nil {
-				continue
-			}
-			// Decide whether this attempt had the right password.
-			if rapid.Bool().Draw(t, "right") {
-				l.Refund(addr)
-			} else {
+			l.Try(addr, func() error {
+				if rapid.Bool().Draw(t, "right") {
+					return nil
+				}
 				failures++
-			}
+				return ErrWrong
+			})
 		}
 		if maxFailures := float64(perMinute) * (1 + elapsed.Minutes()); float64(failures) > maxFailures+1e-6 {
 			t.Fatalf("the limiter allowed %d failed logins, want at most %.1f", failures, maxFailures)

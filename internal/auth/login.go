@@ -86,9 +86,7 @@ func (s *Users) Authenticate(name, password string) (*User, error) {
 // Login is like Authenticate but uses l, which may be nil, to limit the failed logins from addr.
 // The error is ErrWrong, ErrLoading or a *LimitedError.
 //
-// Every attempt counts as a failure until it succeeds, so concurrent attempts cannot exceed the
-// limit. However, identical attempts (same address, name and password) count only once in two
-// cases:
+// Identical attempts (same address, name and password) count as only one failure in two cases:
 //
 //   - While they run concurrently, because a connection pool opens many connections at the same
 //     time.
@@ -144,18 +142,15 @@ func (s *Users) attempt(l *Limiter, addr netip.Addr, name, password string) (*Us
 			// A locked-out address must receive the same reply for every password. Otherwise an
 			// attacker could make unlimited guesses to discover which wrong passwords other clients
 			// have sent from the same address.
-			return nil, cmp.Or(l.spend(addr, 0), ErrWrong)
+			return nil, cmp.Or(l.Try(addr, func() error { return nil }), ErrWrong)
 		}
 		return a.user, a.err
 	}
 
-	a.err = l.Take(addr)
-	if a.err == nil {
-		a.user, a.err = s.check(t, key.mac, name, password)
-	}
-	if a.err == nil {
-		l.Refund(addr)
-	}
+	a.err = l.Try(addr, func() (err error) {
+		a.user, err = s.check(t, key.mac, name, password)
+		return err
+	})
 	// Cache only wrong passwords. An attempt that the limiter rejected may have had the correct
 	// password.
 	if a.err != ErrWrong {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -301,6 +302,46 @@ func TestLogin_ConcurrentEqualLoginsAreOneAttempt(t *testing.T) {
 	wg.Wait()
 	if n := len(s.table.Load().attempts); n != 0 {
 		t.Errorf("%d attempts are still tracked after the logins succeeded, want 0", n)
+	}
+}
+
+// Sixty different logins arrive from one address while no hash can finish.
+func TestLogin_BurstIsLimitedOnlyByItsFailures(t *testing.T) {
+	const tenants, limit = 60, 3
+	for password, want := range map[string][2]int64{"right": {tenants, 0}, "guess": {0, limit}} {
+		synctest.Test(t, func(t *testing.T) {
+			var users strings.Builder
+			for i := range tenants {
+				fmt.Fprintf(&users, "user t%d on >right\n", i)
+			}
+			s := NewUsers(types.Table(), false)
+			s.slots = make(chan struct{}, 2*limit)
+			must(t, s.Install(users.String(), 1))
+			release := make(chan struct{})
+			s.derive = func(password string, salt []byte, n int) ([]byte, error) {
+				<-release
+				return derive(password, salt, n)
+			}
+			l := frozenLimiter(limit)
+			var accepted, wrong atomic.Int64
+			for i := range tenants {
+				go func() {
+					switch _, err := s.Login(l, sharedAddr, fmt.Sprint("t", i), password); err {
+					case nil:
+						accepted.Add(1)
+					case ErrWrong:
+						wrong.Add(1)
+					}
+				}()
+			}
+			synctest.Wait()
+			close(release)
+			synctest.Wait()
+			if got := [2]int64{accepted.Load(), wrong.Load()}; got != want || len(l.queues) > 0 {
+				t.Errorf("with %q, the accepted and wrong logins are %v and %d queues remain, want %v and none",
+					password, got, len(l.queues), want)
+			}
+		})
 	}
 }
 

@@ -243,11 +243,13 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 // login reports whether password is correct, and the replica's address is not locked out.
 func (r *replica) login(password []byte) bool {
 	remote, _ := netip.ParseAddrPort(r.conn.RemoteAddr().String()) // zero if the address is unknown
-	if r.limiter.Take(remote.Addr()) != nil || subtle.ConstantTimeCompare(password, []byte(r.o.Password)) != 1 {
-		return false
-	}
-	r.limiter.Refund(remote.Addr())
-	return true
+	err := r.limiter.Try(remote.Addr(), func() error {
+		if subtle.ConstantTimeCompare(password, []byte(r.o.Password)) != 1 {
+			return auth.ErrWrong
+		}
+		return nil
+	})
+	return err == nil
 }
 
 // parseReplconf parses the name/value pairs of a REPLCONF command. Valkey announces its version
