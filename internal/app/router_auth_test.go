@@ -85,6 +85,17 @@ func loggingInAs(t *testing.T, user, password string) func(*config.Router) {
 	return func(s *config.Router) { s.ClusterUser, s.ClusterPasswordFile = user, file }
 }
 
+func TestAuth_RouterDeniesTheCommandsThatItsNodeHasDisabled(t *testing.T) {
+	node := vegadbtest.Start(t, func(c *vegadb.Config) { c.DisabledCommands = "keys,flushdb,monitor,publish,subscribe" })
+	c := startRealRouter(t, []string{node.Addr()}).dial()
+	c.Want("+OK", "SET k v")
+	for _, command := range []string{"keys *", "flushdb", "monitor", "publish news hello", "subscribe news"} {
+		name, _, _ := strings.Cut(command, " ")
+		c.Want("-NOPERM User default has no permissions to run the '"+name+"' command", command)
+	}
+	c.Want("v", "GET k")
+}
+
 func TestAuth_UsersMayDoWhatTheirRulesAllow(t *testing.T) {
 	r, _ := startSecuredRouter(t, usersFile(t))
 	c := r.dial()

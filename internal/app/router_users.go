@@ -31,8 +31,8 @@ var errOldCluster = errors.New("this router requires that all VegaDB nodes run r
 
 // introduce runs on every new connection to a node, before any client request is sent on it. It
 // sends the router's ID and its current revision of the users, and records the node's latest users
-// from the reply. It is the Handshake of nodeclient.Options; see session.Access.IntroduceRouter for
-// the node's side.
+// and disabled commands from the reply. It is the Handshake of nodeclient.Options; see
+// session.Access.IntroduceRouter for the node's side.
 func (r *Router) introduce(send func(*wire.Request) ([]byte, error)) error {
 	poll := wire.RouterPoll{RouterID: r.id, UsersRevision: r.users.Newest().Revision, Version: clusterversion.Newest}
 	body, _ := json.Marshal(poll) // cannot fail for this type
@@ -54,6 +54,7 @@ func (r *Router) introduce(send func(*wire.Request) ([]byte, error)) error {
 	if call.Version < clusterversion.Oldest {
 		return errOldCluster
 	}
+	r.users.Disable(call.Disabled)
 	return r.users.Learn(call.Users)
 }
 

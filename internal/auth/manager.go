@@ -105,8 +105,8 @@ func NewManager(commands *command.Table, fs vfs.FS, settings *config.Server, log
 		case spec.Flags&command.FlagNoAuth != 0:
 			return nil, fmt.Errorf("disabled-commands: every client may run %s, so remove it from the list", name)
 		}
-		m.removed = append(m.removed, "-"+name)
 	}
+	m.Disable(settings.DisabledCommandNames())
 	m.Configure(settings)
 	var err error
 	m.file, err = m.readFile(settings)

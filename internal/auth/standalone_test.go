@@ -3,6 +3,8 @@ package auth
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -136,6 +138,26 @@ func TestDisabledCommands_CannotBeEnabledByRules(t *testing.T) {
 		if !n.Find("app").Unrestricted() {
 			t.Errorf("after DisabledCommands was cleared, app's rules are %q, want unrestricted access",
 				n.Find("app").Rules())
+		}
+	})
+}
+
+// A router hears from two nodes, of which only one has disabled GET.
+func TestDisabledCommands_HoldWhileAnyNodeListsThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := NewUsers(types.Table(), false)
+		must(t, s.Install("user app on nopass ~* +@all", 1))
+		loggedIn := s.Find("app")
+		for i := range 20 {
+			if i < 10 {
+				s.Disable([]string{"get"})
+			}
+			s.Disable(nil)
+			want := time.Duration(i-9)*time.Second > disabledFor
+			if got := s.Current(loggedIn).MayOnKey(Get, []byte("k"), 0); got != want {
+				t.Errorf("after %d seconds, the user may run GET: %t, want %t", i, got, want)
+			}
+			time.Sleep(time.Second)
 		}
 	})
 }

@@ -111,15 +111,14 @@ func (u *User) derive() {
 	u.deriveQuickPatterns()
 }
 
-// without returns a copy of the user with the given deny rules, such as -flushall, appended to
-// every selector.
-func (u *User) without(rules []string) *User {
+// without returns a copy of the user in which every selector denies the named commands.
+func (u *User) without(commands []string) *User {
 	limited := &User{Name: u.Name, Guest: u.Guest, credentials: u.credentials, accessSince: u.accessSince}
 	for _, s := range u.selectors {
 		s = s.clone()
 		e := editor{dialect: dialect{commands: s.table}}
-		for _, rule := range rules {
-			_ = e.applyToCommands(s, rule) // unknown commands cannot be run anyway
+		for _, name := range commands {
+			_ = e.applyToCommands(s, "-"+name) // unknown commands cannot be run anyway
 		}
 		limited.selectors = append(limited.selectors, s)
 	}

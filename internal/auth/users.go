@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"maps"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,9 +29,6 @@ type Users struct {
 	// protected prevents remote clients from connecting as the default user while it has no
 	// password.
 	protected bool
-	// removed holds deny rules, such as -flushall, that this server appends to every user. They are
-	// local to this server and are never stored in the cluster.
-	removed []string
 	// changed is the callback registered with OnChange.
 	changed atomic.Pointer[func()]
 
@@ -40,8 +38,9 @@ type Users struct {
 	macKey [32]byte      // random per-process key for mac
 	logins *loginCache
 
-	learning         sync.Mutex // held while replacing revisions or table
-	following        bool       // guarded by learning; whether table tracks the newest revision
+	learning         sync.Mutex           // held while replacing revisions or table
+	following        bool                 // guarded by learning; whether table tracks the newest revision
+	disabledAt       map[string]time.Time // guarded by learning; when Disable last named each command
 	revisions        atomic.Pointer[revisions]
 	epoch            atomic.Pointer[epoch]
 	table            atomic.Pointer[table]
@@ -58,6 +57,9 @@ type table struct {
 	cost       int    // PBKDF2 iterations per login: the maximum over all users
 
 	stored userSet // the users as the cluster stores them
+	// disabled holds the sorted names of the commands that this server denies to every user. They are
+	// never stored in the cluster.
+	disabled []string
 	// users holds the users as this server enforces them. Unchanged users are shared with the
 	// previous table, so they have no generation or revision until find copies them.
 	users userSet
@@ -90,11 +92,12 @@ func (t *table) find(name string) *User {
 // that passwords are in use, since the cluster may turn out not to have any.
 func NewUsers(commands *command.Table, protected bool) *Users {
 	s := &Users{
-		commands:  newCommandTable(commands),
-		protected: protected,
-		derive:    derive,
-		logins:    newLoginCache(),
-		slots:     make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+		commands:   newCommandTable(commands),
+		protected:  protected,
+		derive:     derive,
+		disabledAt: map[string]time.Time{},
+		logins:     newLoginCache(),
+		slots:      make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 	}
 	rand.Read(s.macKey[:]) // documented never to fail
 	s.table.Store(&table{users: userSet{}, attempts: map[attemptKey]*attempt{}})
@@ -167,10 +170,14 @@ func (s *Users) replace(stored userSet, revision uint64) {
 		generation: old.generation + 1,
 		revision:   revision,
 		stored:     stored,
+		disabled:   slices.Sorted(maps.Keys(s.disabledAt)),
 		users:      maps.Clone(old.users),
 		attempts:   map[attemptKey]*attempt{},
 	}
 	removed, added := old.stored.replacedBy(stored)
+	if !slices.Equal(old.disabled, t.disabled) {
+		added = stored
+	}
 	for name := range removed {
 		delete(t.users, name)
 	}
@@ -180,7 +187,7 @@ func (s *Users) replace(stored userSet, revision uint64) {
 	// with the old ones.
 	consecutive := old.revision != 0 && revision == old.revision+1
 	for name, u := range added {
-		u = s.enforced(u)
+		u = t.enforced(u)
 		t.users[name] = u
 		u.created = t.generation
 		if prev := old.users[name]; prev != nil && (consecutive || u.sharesLogin(prev.credentials)) {
@@ -199,9 +206,9 @@ func (s *Users) replace(stored userSet, revision uint64) {
 }
 
 // enforced returns a new copy of a stored user that lacks this server's disabled commands.
-func (s *Users) enforced(stored *User) *User {
-	if len(s.removed) > 0 {
-		stored = stored.without(s.removed)
+func (t *table) enforced(stored *User) *User {
+	if len(t.disabled) > 0 {
+		stored = stored.without(t.disabled)
 	}
 	return new(*stored)
 }

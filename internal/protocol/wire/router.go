@@ -62,6 +62,8 @@ type RouterCall struct {
 	Version uint8 `json:"cluster_version,omitempty"`
 	// Mutes lists the health checks that an administrator has muted.
 	Mutes health.Mutes `json:"mutes,omitempty"`
+	// Disabled lists the node's disabled-commands, which the router must deny too.
+	Disabled []string `json:"disabled,omitempty"`
 	// ScriptFlushes is the number of times that the cluster has executed SCRIPT FLUSH.
 	ScriptFlushes uint64 `json:"script_flushes,omitempty"`
 	// Users is set in the first reply on a connection, and whenever the node has a newer revision
