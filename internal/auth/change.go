@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +25,12 @@ import (
 const (
 	// errNoFile is Valkey's error text followed by a hint.
 	errNoFile = constError("This instance is not configured to use an ACL file: see the setting users-file")
+
+	errCopiedFile = constError("the users file is a copy that systemd made at startup, so nothing was loaded. " +
+		"To read the real file, make it readable by the group vegadb (chgrp vegadb /etc/vegadb/users.acl && " +
+		"chmod g+r /etc/vegadb/users.acl), remove its LoadCredential line from the drop-in in " +
+		"/etc/systemd/system/vega-server.service.d, set VEGA_USERS_FILE=/etc/vegadb/users.acl there, and run " +
+		"systemctl daemon-reload && systemctl restart vega-server")
 
 	errBusy            = constError("timed out waiting for other changes to the users; nothing was changed")
 	errAuthorChanged   = constError("your own user was modified while this command was running; nothing was changed")
@@ -172,6 +179,9 @@ func (m *Manager) Load(ctx context.Context, by *User) error {
 	settings := m.live.Load()
 	if settings.UsersFile == "" {
 		return errNoFile
+	}
+	if dir := m.started.CredentialsDir; dir != "" && filepath.Dir(settings.UsersFile) == filepath.Clean(dir) {
+		return errCopiedFile
 	}
 	return m.exclusively(ctx, func(ctx context.Context) error {
 		file, err := m.readFile(settings)

@@ -74,3 +74,17 @@ func TestPasswords_ShareOneDerivationPerUser(t *testing.T) {
 		t.Error("the default settings do not hash new passwords with the full number of PBKDF2 iterations")
 	}
 }
+
+func TestLoad_RejectsACopyThatSystemdMadeAtStartup(t *testing.T) {
+	for dir, want := range map[string]error{"": nil, "other": nil, ".": errCopiedFile} {
+		fs := vfs.NewMem()
+		writeFile(t, fs, "users.acl", opsWith("a"))
+		s := newTestManager(t, fs, func(c *config.Server) {
+			c.UsersFile = "users.acl"
+			c.CredentialsDir = dir
+		})
+		if err := s.Load(t.Context(), everybody); err != want {
+			t.Errorf("with credentials in %q, Load() = %v, want %v", dir, err, want)
+		}
+	}
+}

@@ -22,8 +22,14 @@ export VEGA_ADDR="$net.1:8342,$net.2:8342,$net.3:8342" VEGA_TLS_CA=certs/ca.crt 
 until vega-client cluster status --wait --within 1m; do sleep 1; done
 vega-client set greeting hello
 
-# A reload cannot pick up new credential files, so it must fail instead of appearing to succeed.
-if ssh db1 systemctl reload vega-server; then exit 1; fi
+# ACL LOAD and a reload read the real users file, and node-operator can log in at the node's address.
+ssh db1 'echo "user loaded on nopass +ping" >> /etc/vegadb/users.acl'
+VEGA_ADDR="$net.1:8342" vega-client acl load
+vega-client acl users | grep loaded
+ssh db1 'sed -i /loaded/d /etc/vegadb/users.acl && systemctl reload vega-server'
+while vega-client acl users | grep loaded; do sleep 1; done
+scp certs/ca.crt db1:
+ssh db1 "VEGA_ADDR=$net.1:8342 VEGA_TLS_CA=ca.crt VEGA_USER=node-operator VEGA_PASSWORD_FILE=/var/lib/vegadb/OPERATOR vega-client ping"
 
 # Set up nightly backups.
 printf 'VEGA_ADDR=%s\nVEGA_TLS_CA=/etc/vegadb/ca.crt\nVEGA_USER=ops\n' "$VEGA_ADDR" > /etc/default/vega-backup

@@ -79,7 +79,10 @@ type Server struct {
 	UsersFile string
 	// InlineUsers holds the users defined in redis.conf, in ACL file format. It has no flag of its
 	// own and cannot be combined with UsersFile.
-	InlineUsers           string
+	InlineUsers string
+	// CredentialsDir is where systemd has put its copies of the service's files (LoadCredential), if
+	// anywhere. It has no flag.
+	CredentialsDir        string
 	DisabledCommands      string // comma-separated; see DisabledCommandNames
 	RequirePass           string // the default user's password, or empty for none
 	ACLPubSubDefault      string // ResetChannels or AllChannels

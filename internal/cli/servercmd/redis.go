@@ -109,6 +109,7 @@ func (r *redisStart) adjust(c *config.Server, from config.Origins) (err error) {
 	if err := r.chooseDirInImage(&updated, from); err != nil {
 		return err
 	}
+	updated.CredentialsDir = r.env.variable("CREDENTIALS_DIRECTORY")
 	if err := r.chooseDirInService(&updated, from); err != nil {
 		return err
 	}
