@@ -12,7 +12,6 @@ spec:
   resources: {requests: {storage: 100Gi}}
 ---
 # An old backup is removed only after the new one is complete.
-# To alert on backup age, use kube_cronjob_status_last_successful_time from kube-state-metrics.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -25,6 +24,8 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 3
+      # A pod that cannot start never fails, and its job would block all later backups.
+      activeDeadlineSeconds: 72000
       template:
         metadata:
           labels:

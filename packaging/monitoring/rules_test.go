@@ -36,7 +36,7 @@ func ruleFor(c health.Check) string {
 	where := "{{ or $labels.server $labels.job }}"
 	if c.Scope == health.OnPrometheus {
 		query = c.Query
-		where = "{{ or $labels.instance $labels.cluster $labels.job }}"
+		where = `{{ or $labels.cronjob $labels.instance $labels.cluster $labels.job "VegaDB" }}`
 	}
 	severity := "ticket"
 	if c.Severity == health.Critical {

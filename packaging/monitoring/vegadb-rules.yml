@@ -480,18 +480,18 @@ groups:
           description: "Load balancers send it no clients. Read the reason at /readyz."
           runbook: docs/runbook.md#not-ready
       - alert: VegaDBScrapeFailing
-        expr: up{job=~"vegadb.*"} == 0
+        expr: up{job=~"vegadb.*"} == 0 or absent(up{job=~"vegadb.*"})
         for: 60s
         labels: {severity: page}
         annotations:
-          summary: "{{ or $labels.instance $labels.cluster $labels.job }}: Prometheus cannot read a server's metrics."
+          summary: "{{ or $labels.cronjob $labels.instance $labels.cluster $labels.job \"VegaDB\" }}: Prometheus cannot read a server's metrics, or knows of no server."
           description: "The server may be down, and its other checks raise no alerts. Check the server's process, its admin address and Prometheus's credentials."
           runbook: docs/runbook.md#scrape-failing
       - alert: VegaDBBackupOld
-        expr: time() - max by (cluster) (vegadb_backup_last_success_timestamp_seconds) > 30 * 3600
+        expr: time() - (max by (cluster) (vegadb_backup_last_success_timestamp_seconds) or (kube_cronjob_status_last_successful_time and on (namespace, cronjob) label_replace(up{job=~"vegadb.*"}, "cronjob", "$1-backup", "pod", "(.+)-[0-9]+"))) > 30 * 3600 or absent_over_time(vegadb_backup_last_success_timestamp_seconds[30h]) and on () count_over_time(up{job=~"vegadb.*"}[1d] offset 30h) unless on () (kube_cronjob_status_last_successful_time and on (namespace, cronjob) label_replace(up{job=~"vegadb.*"}, "cronjob", "$1-backup", "pod", "(.+)-[0-9]+"))
         for: 0s
         labels: {severity: ticket}
         annotations:
-          summary: "{{ or $labels.instance $labels.cluster $labels.job }}: The nightly backup has not succeeded for 30 hours."
-          description: "A restore would lose more than a day of writes. Read the log of vega-backup.service, and run it again."
+          summary: "{{ or $labels.cronjob $labels.instance $labels.cluster $labels.job \"VegaDB\" }}: The nightly backup has not succeeded for 30 hours."
+          description: "A restore would lose more than a day of writes. Read the log of vega-backup.service or of the backup job, and run it again."
           runbook: docs/runbook.md#backup-old

@@ -42,6 +42,7 @@ renders compression=null 'kind: StatefulSet'
 renders backup.s3Url=s3://bucket/path,backup.existingSecret=aws '[backup, "s3://bucket/path"'
 renders topologySpread.topologyKey=topology.kubernetes.io/zone "labels['topology.kubernetes.io/zone']"
 renders $tls,tls.optional=true --tls-optional=true
+renders backup.activeDeadlineSeconds=null 'activeDeadlineSeconds: 72000'
 renders backup.enabled=false 'name: vega-undo'
 # shellcheck disable=SC2016 # Kubernetes expands $(POD) and $(NAMESPACE), not the shell.
 renders clusterDomain=example.test ',$(POD).vega-nodes.$(NAMESPACE).svc.example.test'

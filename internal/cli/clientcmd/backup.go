@@ -147,7 +147,10 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 		a.warnf("%s", warning)
 	}
 	if m != nil && job.metrics != "" {
-		err = errors.Join(err, writeMetrics(job.metrics, m))
+		// A failure would make the scheduler retry, and each retry pushes an older backup out of --keep.
+		if err := writeMetrics(job.metrics, m); err != nil {
+			a.warnf("the backup is complete, but its metrics file was not written: %v", err)
+		}
 	}
 	switch {
 	case errors.Is(err, backup.ErrIncomplete):

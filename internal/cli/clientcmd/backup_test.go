@@ -268,6 +268,8 @@ func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
 	if after, err := os.ReadFile(metrics); err != nil || string(after) != string(text) {
 		t.Errorf("reading the metrics returned %v and %s, want them unchanged", err, after)
 	}
+	from.run(t, "backup", filepath.Join(dir, "single"), "--metrics-file", filepath.Join(metrics, "below-a-file")).want(t,
+		exitOK, "~2 partitions with ", "~its metrics file was not written")
 	from.run(t, "backup", folder, "--keep", "0").want(t, exitUsage, "", "~--keep must be at least 1")
 	from.run(t, "backup", folder, "--keep", "3", "--resume").want(t, exitUsage, "",
 		"~--resume cannot be used with --keep")

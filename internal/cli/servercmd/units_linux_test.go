@@ -54,6 +54,7 @@ func TestUnits_AllowWhatTheProgramsNeed(t *testing.T) {
 	for _, c := range []struct{ unit, line, purpose string }{
 		{"vega-server.service", "RestrictAddressFamilies=.*AF_NETLINK", "node-operator's login"},
 		{"vega-server-cluster.conf", "Environment=VEGA_USERS_FILE=/etc/", "ACL LOAD"},
+		{"vega-backup.service", "CapabilityBoundingSet=CAP_DAC_OVERRIDE", "the metrics file"},
 	} {
 		if !regexp.MustCompile("(?m)^" + c.line).MatchString(readUnit(t, c.unit)) {
 			t.Errorf("%s lacks %s, which %s needs", c.unit, c.line, c.purpose)

@@ -110,6 +110,8 @@ backup:
   enabled: true
   schedule: "0 4 * * *"
   keep: 14
+  # A job that has not finished after this time (20 hours) is stopped, so that the next one can start.
+  activeDeadlineSeconds: 72000
   # The backup location, in the form s3://BUCKET/PREFIX. If it is empty, backups are written to the
   # claim NAME-backups, which the chart creates if necessary.
   s3Url: ""

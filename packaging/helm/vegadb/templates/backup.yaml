@@ -2,7 +2,6 @@
 {{- $name := include "vegadb.name" . -}}
 {{- $place := .Values.backup.s3Url | default "/backups" | trimSuffix "/" -}}
 # An old backup is removed only after the new one is complete.
-# To alert on backup age, use kube_cronjob_status_last_successful_time from kube-state-metrics.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -14,6 +13,8 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 3
+      # A pod that cannot start never fails, and its job would block all later backups.
+      activeDeadlineSeconds: {{ .Values.backup.activeDeadlineSeconds | default 72000 | int }}
       template: {{- include "vegadb.jobPod" (list . .Values.backup.resources "backups") | nindent 8 }}
               command: [vega-client]
               args: [backup, {{ quote $place }}, --keep={{ .Values.backup.keep }}]
