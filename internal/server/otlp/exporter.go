@@ -84,7 +84,12 @@ func start(endpoint *url.URL, settings *config.Server, logger *slog.Logger) (met
 	retry := otlptracehttp.WithRetry(otlptracehttp.RetryConfig{
 		Enabled: true, InitialInterval: firstRetryPause, MaxInterval: retryFor / 4, MaxElapsedTime: retryFor,
 	})
-	client, err := otlptracehttp.New(ctx, append(endpointOptions(endpoint), retry)...)
+	options := append(endpointOptions(endpoint), retry)
+	// The library's timeout covers all attempts together, and its default is shorter than retryFor.
+	if exporterVariable("TIMEOUT") == "" {
+		options = append(options, otlptracehttp.WithTimeout(retryFor))
+	}
+	client, err := otlptracehttp.New(ctx, options...)
 	if err != nil {
 		return nil, err
 	}

@@ -91,8 +91,8 @@ func TestExporter_FollowsTheSettingAndTheEnvironment(t *testing.T) {
 	}
 }
 
-// The collector first drops the connection, then asks for a pause, and finally accepts the request
-// but rejects a span.
+// The collector first drops the connection, then asks for a pause as long as the library's default
+// timeout, and finally accepts the request but rejects a span.
 func TestExporter_RetriesAndLogsAPartialSuccess(t *testing.T) {
 	arrivals := make(chan time.Time, 3)
 	done := make(chan struct{})
@@ -103,7 +103,7 @@ func TestExporter_RetriesAndLogsAPartialSuccess(t *testing.T) {
 		case 1:
 			panic(http.ErrAbortHandler)
 		case 2:
-			w.Header().Set("Retry-After", "3")
+			w.Header().Set("Retry-After", "10")
 			w.WriteHeader(http.StatusServiceUnavailable)
 		default:
 			w.Header().Set("Content-Type", "application/json")
@@ -124,8 +124,8 @@ func TestExporter_RetriesAndLogsAPartialSuccess(t *testing.T) {
 	}
 	e.Close(t.Context())
 	<-arrivals
-	if rejected, retried := <-arrivals, <-arrivals; retried.Sub(rejected) < 3*time.Second {
-		t.Errorf("the request was retried after %v, want at least the 3 s of Retry-After", retried.Sub(rejected))
+	if rejected, retried := <-arrivals, <-arrivals; retried.Sub(rejected) < 10*time.Second {
+		t.Errorf("the request was retried after %v, want at least the 10 s of Retry-After", retried.Sub(rejected))
 	}
 	wantAll(t, log.String(), "over quota", "1 spans rejected")
 }
