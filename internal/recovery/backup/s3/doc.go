@@ -16,7 +16,7 @@
 //
 //   - AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.
 //   - The profile named by AWS_PROFILE in ~/.aws/credentials.
-//   - The IAM role of the pod, task or machine.
+//   - The IAM role of the pod, task or machine, unless AWS_PROFILE is set.
 //
 // If that source cannot renew its keys, they stay in use until they expire.
 //

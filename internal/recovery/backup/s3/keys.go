@@ -3,6 +3,7 @@ package s3
 import (
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -23,8 +24,28 @@ func findKeys(sources ...credentials.Provider) (*credentials.Credentials, error)
 		}
 	}
 	// Only the last source's error is shown, because a file's parser may quote a secret.
+	if profile := os.Getenv("AWS_PROFILE"); profile != "" {
+		return nil, fmt.Errorf("there are no credentials for AWS_PROFILE %q (%v): correct the profile, or "+
+			"unset the variable to use the machine's role", profile, err)
+	}
 	return nil, fmt.Errorf("there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, "+
 		"or assign a role (%v)", err)
+}
+
+// namedProfile is the profile that AWS_PROFILE names. Its errors quote no secrets.
+type namedProfile struct{ credentials.FileAWSCredentials }
+
+func (p *namedProfile) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
+	keys, err := p.FileAWSCredentials.RetrieveWithCredContext(cc)
+	if err == nil {
+		return keys, nil
+	}
+	// If an impossible profile causes the same error, it comes from the files and may quote a line.
+	impossible := credentials.FileAWSCredentials{Profile: "\n"}
+	if _, same := impossible.RetrieveWithCredContext(cc); fmt.Sprint(same) == err.Error() {
+		err = errors.New("the AWS config and credentials files are missing, unreadable or malformed")
+	}
+	return credentials.Value{}, err
 }
 
 // keptKeys is a source of credentials that keeps its last keys until they expire, if it cannot renew

@@ -99,7 +99,11 @@ func newClient() (*minio.Client, error) {
 		return nil, err
 	}
 	role := &credentials.IAM{Client: &http.Client{Timeout: iamTimeout}}
-	keys, err := findKeys(&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, role)
+	sources := []credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, role}
+	if os.Getenv("AWS_PROFILE") != "" { // the role is not the identity that the user asked for
+		sources = []credentials.Provider{&credentials.EnvAWS{}, &namedProfile{}}
+	}
+	keys, err := findKeys(sources...)
 	if err != nil {
 		return nil, err
 	}

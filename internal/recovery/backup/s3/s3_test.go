@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -120,6 +122,43 @@ func TestPut_ReportsALostMultipartUpload(t *testing.T) {
 		})
 		if !errors.Is(err, backup.ErrUploadLost) {
 			t.Errorf("after a %s response, Put returned %v, want ErrUploadLost", code, err)
+		}
+	}
+}
+
+func TestOpen_NamedProfileNeverFallsBackToTheRole(t *testing.T) {
+	var requests atomic.Int64
+	role := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		requests.Add(1)
+		io.WriteString(w, `{"Code": "Success", "AccessKeyId": "role", "SecretAccessKey": "role"}`)
+	}))
+	defer role.Close()
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
+			t.Setenv(name, "")
+		}
+	}
+	home := t.TempDir()
+	file := filepath.Join(home, "credentials")
+	for name, value := range map[string]string{
+		"HOME": home, "USERPROFILE": home, "AWS_SHARED_CREDENTIALS_FILE": file, "AWS_PROFILE": "shop",
+		"AWS_ENDPOINT_URL": role.URL, "AWS_CONTAINER_CREDENTIALS_FULL_URI": role.URL,
+	} {
+		t.Setenv(name, value)
+	}
+	for text, want := range map[string]string{
+		"[shop]\naws_access_key_id = id\naws_secret_access_key = hunter2\n": "<nil>",
+		"[other]\n":                       "does not exist",
+		"[shop]\nregion = eu-west-1\n":    "has no keys",
+		"[shop]\nsecret_key hunter2\n":    "malformed",
+		"[shop]\nsso_role_name = admin\n": "sso_account_id",
+	} {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		_, err := Open(t.Context(), "s3://bucket")
+		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, "hunter2") || requests.Load() > 0 {
+			t.Errorf("with %q, Open() = %s after %d requests for the role, want %s and none", text, got, requests.Load(), want)
 		}
 	}
 }
