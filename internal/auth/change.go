@@ -86,7 +86,7 @@ func (m *Manager) reuseConfiguredHashes(d dialect, name string, rules []string) 
 		if _, hashed := d.hashed[password]; !isPassword || hashed {
 			continue
 		}
-		if same := configured.passwords.matching(password, m.derive); len(same) > 0 {
+		if same := configured.passwords.matching(password, derive); len(same) > 0 {
 			d.hashed[password] = same[0]
 		}
 	}

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -18,10 +19,10 @@ import (
 
 type login struct{ user, password string }
 
-// rule returns the rule that grants the password. Every other password is given as a salted hash.
+// rule returns the rule that grants the password. Every other password has a salted hash.
 func (x login) rule() string {
 	if x.password[len(x.password)-1]%2 == 0 {
-		return " >" + x.password
+		return fmt.Sprintf(" #%x", sha256.Sum256([]byte(x.password)))
 	}
 	return " #" + saltedHash(x.password, -1)
 }
@@ -49,7 +50,11 @@ func (l logins) minus(other logins) logins {
 func (l logins) file() string {
 	rules := map[string]string{}
 	for _, x := range l.sorted() {
-		rules[x.user] += x.rule()
+		if rule := x.rule(); strings.Contains(rule, scheme) {
+			rules[x.user] += rule
+		} else {
+			rules[x.user] += " >" + x.password
+		}
 	}
 	text := opsWith("a")
 	for _, user := range slices.Sorted(maps.Keys(rules)) {
