@@ -202,6 +202,14 @@ func (c *cluster) runUntil(limit time.Duration, done func() bool) time.Duration 
 
 func (c *cluster) run(d time.Duration) { c.runUntil(d, func() bool { return false }) }
 
+// pauseAll freezes all nodes for d. Whatever was due in that time happens at its end.
+func (c *cluster) pauseAll(d time.Duration) {
+	c.now += d
+	for i := range c.events {
+		c.events[i].at = max(c.events[i].at, c.now)
+	}
+}
+
 // awaitHold fails unless n is held for the given cause within limit.
 func (c *cluster) awaitHold(n *node, cause Cause, limit time.Duration) {
 	c.t.Helper()

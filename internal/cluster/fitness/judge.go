@@ -31,6 +31,9 @@ const (
 	minPause    = 500 * time.Millisecond
 	maxPauses   = 3
 	pausePeriod = time.Minute
+	// A pause can begin at any time between two steps, so the nodes measure different parts of a common
+	// pause. A node therefore tells its peers about every delay of minHiccup, even if it was busy.
+	minHiccup = 200 * time.Millisecond
 )
 
 // Input describes the node and its cluster at the time of a step.
@@ -103,6 +106,9 @@ type Judge struct {
 	slowAt    time.Duration // when a bit of slow was last set
 	pauses    []pause       // within pausePeriod, oldest first
 	paused    bool          // whether the previous step noticed a pause
+	// hiccups holds the times of the last two steps that began late or noticed a pause, oldest first.
+	hiccups  [2]time.Duration
+	frozenAt time.Duration // when a step last began minPause late
 
 	crashes      int // see Crashed; zero once they have been counted
 	lastLifetime time.Duration
@@ -128,7 +134,7 @@ func (j *Judge) Crashed(count int, lifetime time.Duration) {
 
 // Forgive forgets all evidence against the node. A fault that persists is found again.
 func (j *Judge) Forgive() {
-	*j = Judge{startedAt: j.startedAt, links: j.links}
+	*j = Judge{startedAt: j.startedAt, links: j.links, hiccups: j.hiccups}
 }
 
 // Receive processes a ping that has arrived at now. It returns true if this is the first recent
@@ -192,11 +198,12 @@ func (j *Judge) Step(in *Input) Output {
 			recipients = append(recipients, id)
 		}
 	}
+	pauses := j.hiccups[0] != 0 && in.Now-j.hiccups[0] < pausePeriod+window
 	for i, id := range recipients {
 		ping := Ping{
 			Sent: in.Now, Uptime: in.Now - j.startedAt, Sync: in.Sync, Cost: costs.commit,
 			Millicores: in.Millicores,
-			Asks:       i < len(panel.peers), Busy: in.Busy, DoubtsDisk: doubtsDisk, Pauses: len(j.pauses) > 1,
+			Asks:       i < len(panel.peers), Busy: in.Busy, DoubtsDisk: doubtsDisk, Pauses: pauses,
 		}
 		if l := j.links[id]; l != nil {
 			ping.Echo = l.echo(in.Now)
@@ -266,10 +273,14 @@ func (j *Judge) countSecond(in *Input, cause Cause, evidence Evidence, underLoad
 // countPauses strikes for interruptions that are too brief to add up to enough bad seconds. late is
 // how late the current step began.
 func (j *Judge) countPauses(in *Input, c *costs, late time.Duration) {
+	if late >= minPause {
+		j.frozenAt = in.Now
+	}
 	var length time.Duration
 	if limit, comparable := c.limit(in.Busy); comparable && in.Sync > limit {
 		length = in.Sync
-		if in.Stalled {
+		// A sync that was in flight while the process was frozen looks like a stall for a moment.
+		if in.Stalled && in.Now-j.frozenAt > window {
 			j.fault.strike(in, Stalls, Evidence{Measured: length, Usual: c.usual})
 		}
 	}
@@ -277,17 +288,23 @@ func (j *Judge) countPauses(in *Input, c *costs, late time.Duration) {
 		length = max(length, late)
 	}
 	j.pauses = slices.DeleteFunc(j.pauses, func(p pause) bool { return in.Now-p.at > pausePeriod })
-	if length >= minPause && !j.paused {
+	isNew := length >= minPause && !j.paused
+	if isNew {
 		j.pauses = append(j.pauses, pause{in.Now, length})
+	}
+	if isNew || late >= minHiccup {
+		j.hiccups = [2]time.Duration{j.hiccups[1], in.Now}
 	}
 	j.paused = length >= minPause
 	if len(j.pauses) < maxPauses {
 		return
 	}
 	// The peers' pings may arrive only after the step that has noticed a pause of the process.
+	first := j.pauses[len(j.pauses)-maxPauses]
 	last := j.pauses[len(j.pauses)-1]
 	for _, l := range j.links {
-		if in.Now-last.at < window && !l.last.Pauses {
+		wasRunning := l.last.Uptime > in.Now-first.at+first.length // or else it cannot know
+		if in.Now-last.at < window && wasRunning && !l.last.Pauses {
 			j.fault.strike(in, Stalls, Evidence{Measured: last.length, Usual: c.usual})
 		}
 	}

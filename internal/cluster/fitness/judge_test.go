@@ -91,6 +91,50 @@ func TestJudge_BriefPausesCountOnlyIfTheyRecur(t *testing.T) {
 	}
 }
 
+func TestJudge_BlamesNobodyForPausesOfAllNodes(t *testing.T) {
+	for name, beforePause := range map[string]func(n *node, pause int, now time.Duration){
+		"no difference":        func(*node, int, time.Duration) {},
+		"one node is busy":     func(n *node, _ int, _ time.Duration) { n.busy = true },
+		"one node was busy":    func(n *node, pause int, _ time.Duration) { n.busy = pause < maxPauses },
+		"one node is pardoned": func(n *node, _ int, _ time.Duration) { n.judge.Forgive() },
+		"one node restarts": func(n *node, pause int, now time.Duration) {
+			if pause == maxPauses {
+				n.judge = NewJudge(now)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			forSeeds(t, func(c *cluster) {
+				c.acquitAllBut()
+				for pause := 1; pause <= maxPauses+1; pause++ {
+					beforePause(c.leader, pause, c.now)
+					c.run(5*time.Second + time.Duration(c.rng.Int64N(int64(time.Second))))
+					c.pauseAll(1100*ms + time.Duration(c.rng.Int64N(int64(time.Second))))
+					c.run(3 * time.Second)
+				}
+			})
+		})
+	}
+}
+
+func TestJudge_ASyncThatSpansAPauseOfTheProcessIsNoStall(t *testing.T) {
+	c := trio(t)
+	c.acquitAllBut()
+	n := c.leader
+	c.pauseAll(3 * time.Second)
+	for _, peer := range c.nodes {
+		for _, id := range peer.in.Members { // the peers' pings overtake the node's first step
+			l := peer.judge.links[id]
+			l.arrivedAt = c.now
+			l.samples = []sample{{c.now, ms}}
+		}
+	}
+	n.condition = condition{sync: 3 * time.Second, stalled: true}
+	c.run(50 * ms)
+	n.condition = condition{}
+	c.run(10 * time.Second)
+}
+
 func TestJudge_CrashesCountIfTheyRecurAndThePeersSurvive(t *testing.T) {
 	for _, test := range []struct {
 		crashes        int

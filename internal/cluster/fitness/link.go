@@ -29,7 +29,7 @@ type Ping struct {
 	Asks       bool // the sender compares itself with the receiver, and so needs its pings
 	Busy       bool // see Input.Busy
 	DoubtsDisk bool // the sender needs a recent Sync to compare its own with
-	Pauses     bool // the sender has paused more than once recently
+	Pauses     bool // the sender may have paused more than once recently
 }
 
 const pingBytes = 49
