@@ -59,8 +59,9 @@ type Host struct {
 	catchUps []*catchUp // may include finished catch-ups
 	reading  bool       // whether a LogRead is in progress
 
-	counters stats.Raft
-	failed   error // if set, returned by every later call to Work
+	elections electionLog
+	counters  stats.Raft
+	failed    error // if set, returned by every later call to Work
 }
 
 // NewHost returns a Host that has no groups. nowMs is the current monotonic time.
@@ -172,6 +173,9 @@ func (h *Host) Tick() {
 		r.tick()
 	}
 	h.pruneCatchUps()
+	if h.now >= h.elections.quietUntil {
+		h.logElections()
+	}
 }
 
 // LogBytes returns the memory used by all log entries and queued proposals.

@@ -207,6 +207,7 @@ func (l *Loop) sleep(d time.Duration) error {
 // shutdown closes the inbox, waits for background work, and fails all pending requests.
 func (l *Loop) shutdown() {
 	l.close()
+	l.host.logElections()
 	for ; l.detached > 0; l.detached-- {
 		// Wait for each slow batch, which is still using its Machine.
 		<-l.applied
