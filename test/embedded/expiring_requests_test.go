@@ -161,7 +161,41 @@ func TestExpiry_IsNotReportedWhileAShortWriteExtendsTheKey(t *testing.T) {
 	})
 }
 
-// This is like the previous test, for the requests that find keys without naming them.
+// This is like the previous test, for blocking commands whose timeouts end before the write commits.
+func TestExpiry_IsNotSeenByABlockingCommandWhileAShortWriteExtendsTheKey(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.adjust = func(_ int, c *vegadb.Config) { c.ReadConsistency = "lease" }
+		z := newZonedCluster(m)
+		writer := resptest.Dial(t, z.servers[0])
+		const (
+			lists  = "DEL $a:k; RPUSH $a:other wrong; RPUSH $a:k job"
+			stream = "DEL $a:k; XADD $a:k 1 f job; XGROUP CREATE $a:k g 0"
+		)
+		for _, c := range []struct{ create, read, want string }{
+			{lists, "BLPOP $a:k 0.002", "job"},
+			{lists, "BLPOP $a:k $a:other 0", "job"},
+			{stream, "XREAD BLOCK 2 STREAMS $a:k 0", "job"},
+			{stream, "XREADGROUP GROUP g c BLOCK 2 STREAMS $a:k >", "job"},
+			{stream, "XREAD BLOCK 2000 STREAMS $a:k $", "*-1"},
+		} {
+			for _, server := range z.servers {
+				reader := resptest.Dial(t, server)
+				deadline := time.Now().Add(16 * roundTrip).Truncate(time.Millisecond)
+				z.send(writer, fmt.Sprintf("%s; PEXPIREAT $a:k %d; GET $a", c.create, deadline.UnixMilli()))
+				time.Sleep(time.Until(deadline) - time.Millisecond)
+				writer.SendAll(z.keys.Replace("PERSIST $a:k"))
+				time.Sleep(2 * time.Millisecond)
+				reader.SendAll(z.keys.Replace(c.read))
+				persisted := writer.Receive()
+				if reply := reader.Receive(); persisted != ":1\r\n" || !strings.Contains(reply, c.want) {
+					t.Errorf("%s at %s returned %q, and PERSIST %q; want %s and 1", c.read, server, reply, persisted, c.want)
+				}
+			}
+		}
+	})
+}
+
+// This is like the previous tests, for the requests that find keys without naming them.
 func TestExpiry_DoesNotHideAKeyFromListingsWhileAShortWriteExtendsIt(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		const nodePort, redisClusterPort = ":8342", ":8346"

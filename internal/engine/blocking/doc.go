@@ -30,6 +30,7 @@
 //
 //   - A command joins the queues while it holds the lock stripes of its keys, so it cannot miss a
 //     change.
+//   - A command never treats a key as expired while a write in flight may still extend it.
 //   - A command locks at most command.KeysPerLock keys at a time.
 //   - The waiters for a key are woken in arrival order.
 //   - A command is blocked on a key only while other commands are about to take all its elements,
