@@ -86,3 +86,12 @@ func MustRetry(err error) bool {
 	_, isShort := err.(budget.Short)
 	return isShort || IsBusy(err)
 }
+
+// NoteFailure sets c.SkipsWrites if r is an ordered write, and err means that it has given up waiting
+// for memory. Native requests need no such rule: they are either unordered, or name a predecessor that
+// must have been executed.
+func (c *ClientState) NoteFailure(r *Request, err error) {
+	if errors.Is(err, budget.ErrWaited) && r.Ordered() && r.MayWrite() {
+		c.SkipsWrites.Store(true)
+	}
+}

@@ -7,12 +7,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/redis"
 	"github.com/prakashpandey/vegadb/internal/server/session"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -96,9 +99,10 @@ func TestBufferLimit_SmallRequestsWorkWhenItIsUsedUp(t *testing.T) {
 	large := strings.Repeat("x", 100<<10)
 	c.Pipelined(func(p *resptest.Pipeline) {
 		p.Want("-BUSY "+budget.ErrWaited.Error(), "SET large", large)
-		p.Want("+OK", "SET small 1")
-		p.Want(0, "EXISTS large")
+		p.Want("-CLUSTERDOWN "+request.ErrSkipped.Text, "SET small 1")
+		p.Want(0, "EXISTS large small")
 	})
+	c.Want("+OK", "SET small 1")
 	c.Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "MULTI")
 		// The script writes a key and then fails to allocate 10 MB. Even though it catches the
@@ -112,6 +116,88 @@ func TestBufferLimit_SmallRequestsWorkWhenItIsUsedUp(t *testing.T) {
 			t.Errorf("native request of %d bytes: status = %v, want %v", len(body), got.Status, want)
 		}
 	}
+}
+
+func TestBufferLimit_NoWriteOvertakesOneThatGaveUpWaiting(t *testing.T) {
+	const (
+		script = `EVAL "return redis.call('GETDEL', KEYS[1])" 1 large`
+		push   = `EVAL "return redis.call('RPUSH', KEYS[1], 1)" 1 later`
+	)
+	writes := []string{push, push, "SET later 1", "BLPOP later 0", "PUBLISH news 1", "FLUSHALL", "MOVE large 1"}
+	for name, test := range map[string]struct {
+		first []string
+		skips bool
+	}{
+		"command":          {[]string{"GETDEL large"}, true},
+		"blocking command": {[]string{"BLPOP list 0"}, true},
+		"script":           {[]string{script}, true},
+		"transaction":      {[]string{"MULTI", "GETDEL large", "EXEC"}, true},
+		"scripted EXEC":    {[]string{"MULTI", script, "EXEC"}, true},
+		"read":             {[]string{"GET large"}, false},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			h := harness.New(t, smallBuffers())
+			c := h.Connect()
+			c.SetLarge("large", 100<<10)
+			c.Want(1, "RPUSH list", strings.Repeat("x", 100<<10))
+			hog := h.Connect().Session.Account.Lease()
+			hog.Force(testBufferLimit / 16 * 7)
+
+			behind := slices.Concat(writes, []string{"MULTI", "SET later 1", "EXEC", "EXISTS large later"})
+			if !test.skips {
+				behind = []string{"SET later 1"}
+			}
+			c.SocketHasInput = true
+			replies := c.Try(slices.Concat(test.first, behind)...)
+			time.Sleep(budget.MaxWait + time.Second)
+			replies += c.Pushed()
+
+			skipped := "-CLUSTERDOWN " + request.ErrSkipped.Text + "\r\n"
+			want := "-BUSY " + budget.ErrWaited.Error() + "\r\n"
+			if test.skips {
+				want += strings.Repeat(skipped, len(writes)) + "+OK\r\n" + skipped +
+					"-EXECABORT Transaction discarded because of previous errors.\r\n:1\r\n"
+			} else {
+				want += "+OK\r\n"
+			}
+			if !strings.HasSuffix(replies, want) {
+				t.Fatalf("the replies are %.2000q, want them to end with %q", replies, want)
+			}
+			c.SocketHasInput = false
+			if got := c.Do("SET later 2"); (got == skipped) != test.skips {
+				t.Errorf("a write that was still in the socket returned %q, want skipped = %v", got, test.skips)
+			}
+			c.Want("+OK", "SET later 3")
+		})
+	}
+}
+
+func TestBufferLimit_ClosesOnlyAsManySlowNewcomersAsTheNextTrialNeeds(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		h := harness.New(t, smallBuffers())
+		const size = testBufferLimit / 16
+		var readers []*session.Session
+		for h.Server.Buffers.Waiting() == 0 {
+			s := h.Connect().Session
+			lease := s.Account.Lease()
+			lease.Await(size, budget.MaxWait, func(err error) { s.Account.SetFast(false) })
+			time.Sleep(time.Millisecond)
+			readers = append(readers, s)
+		}
+		readers = readers[:len(readers)-1] // the last client is waiting
+		for _, after := range []time.Duration{0, budget.MaxTrial} {
+			time.Sleep(after)
+			for _, s := range readers {
+				s.Status.OutSince.Store(h.Server.NowMs()) // it keeps reading
+			}
+			h.Server.ReapAll(h.Server.NowMs())
+			for i, s := range readers {
+				if want := after > 0 && i == len(readers)-1; s.Disconnecting.Load() != want {
+					t.Errorf("after %v, reader %d of %d: closed = %v, want %v", after, i, len(readers), !want, want)
+				}
+			}
+		}
+	})
 }
 
 // The requests that fill a node's buffers may be waiting for their messages to be delivered, so the

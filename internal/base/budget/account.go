@@ -3,12 +3,14 @@ package budget
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // Account tracks the share of a Budget held by one connection or script. Open must be called before
 // it is used. An Account is safe for concurrent use, and its mutex comes last in every lock order.
 type Account struct {
 	budget *Budget
+	opened time.Time
 
 	// The fields below are written only while holding mu.
 	mu           sync.Mutex
@@ -22,7 +24,10 @@ type Account struct {
 }
 
 // Open initializes a as an empty account that charges b.
-func (a *Account) Open(b *Budget) { a.budget = b }
+func (a *Account) Open(b *Budget) {
+	a.budget = b
+	a.opened = time.Now()
+}
 
 // Held returns the number of bytes currently charged to the account.
 func (a *Account) Held() int64 { return a.held.Load() }

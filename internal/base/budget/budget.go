@@ -64,6 +64,7 @@ func New(limit func() int64) *Budget {
 	b.queue.created = time.Now()
 	b.Pool.budget = b
 	b.queue.budget = b
+	b.queue.trials = map[*Account]time.Duration{}
 	b.queue.changed = make(chan struct{}, 1)
 	return b
 }

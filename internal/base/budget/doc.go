@@ -42,7 +42,8 @@
 //   - Clients that have not proved that they read quickly ([Account.SetFast]) share half of the
 //     memory for leases. Fast clients overtake the requests that are waiting for that share.
 //   - While slow readers occupy that share, a new client may overtake them for a trial, even if it
-//     arrived just before they were recognized as slow.
+//     arrived just before they were recognized as slow ([Budget.TrialShortfall]). Working memory
+//     overtakes them too ([Lease.UseForWork]).
 //   - A diagnostic command may use a small reserve ([Lease.UseReserve]).
 //   - A request that is waiting for input or caches to shrink does not hold up the others.
 //

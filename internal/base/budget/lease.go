@@ -55,6 +55,7 @@ type standing struct {
 	// requests, because stopping it would waste its work.
 	admitted   bool
 	diagnostic bool // see UseReserve
+	isForWork  bool // see UseForWork
 }
 
 // Lease returns an empty lease that charges a.
@@ -148,6 +149,20 @@ func (l *Lease) Err() error {
 // UseReserve lets l draw on the small reserve for operators when it would otherwise have to wait.
 // It is for diagnostic commands, and lasts until Close.
 func (l *Lease) UseReserve() { l.diagnostic = true }
+
+// UseForWork declares that l pays for working memory, whose release does not depend on how quickly the
+// client reads. Slow readers then do not delay l. The request must call CheckReply after each attempt.
+func (l *Lease) UseForWork() { l.isForWork = true }
+
+// CheckReply records a refusal if a reply of the given size would keep memory that l could obtain only
+// because of UseForWork. The next attempt is then subject to the share of l's client.
+func (l *Lease) CheckReply(size int) {
+	if size > Prompt && l.isForWork && l.account.loadPace() != paceFast && l.account.budget.queue.hasSlowReaders() {
+		l.isForWork = false
+		l.asked = 0 // its estimate was not too low
+		l.Lack(1)
+	}
+}
 
 // PassGrant hands the request over to another lease of the same account. The unused grant and the
 // place in the queue go to that lease, and the bytes in use stay with l.

@@ -33,6 +33,8 @@ type queue struct {
 	barred     barrier // whom the current waiters hold back
 	peak       peak
 	shortage   shortage
+	// trials holds the accounts whose latest grant was for a trial, and the time of that grant.
+	trials map[*Account]time.Duration
 }
 
 // A waiter is a lease in the queue.
@@ -40,12 +42,14 @@ type waiter struct {
 	lease    *Lease
 	need     int           // the amount that the request is known to need
 	size     int           // the amount to grant, which may be more
-	onTrial  bool          // see mayGoOnTrial
 	isInput  bool          // see Account.AwaitInput
 	deadline time.Duration // since queue.created
 	canceled atomic.Bool
 	ready    func(error)
 	result   error
+
+	awaitsTrial   bool // see mayGoOnTrial
+	isEstablished bool // its connection had been open for MaxTrial when it began to wait
 }
 
 // wake makes the goroutine look at the queue again, if anybody is waiting.
@@ -74,6 +78,7 @@ func (q *queue) take(l *Lease, n int, fits bool) bool {
 		return false
 	}
 	l.admitted = l.admitted || fits
+	delete(q.trials, l.account)
 	return true
 }
 
@@ -91,7 +96,9 @@ func (q *queue) add(w *waiter, limit time.Duration) (cancel func()) {
 	w.deadline = min(l.deadline, now+limit)
 	w.size = max(w.need, min(2*l.asked, int(q.usage().share(guaranteedShare))))
 	l.asked = w.size
-	w.onTrial = q.mayGoOnTrial(l.account)
+	w.awaitsTrial = !w.isInput && q.mayGoOnTrial(l.account)
+	firstWait := q.created.Add(l.deadline - MaxWait)
+	w.isEstablished = firstWait.Sub(l.account.opened) >= MaxTrial
 	at, _ := slices.BinarySearchFunc(q.waiters, l.ticket, func(w *waiter, ticket uint64) int {
 		return cmp.Compare(w.lease.ticket, ticket)
 	})
@@ -144,12 +151,13 @@ func (q *queue) pass(now time.Duration) (finished []*waiter, deadline time.Durat
 			heldForInput += w.lease.account.Held() - w.lease.account.Leased()
 		}
 	}
+	trial := q.nextTrial(u)
 	newest := q.newestUnknown()
 	q.waiters = slices.DeleteFunc(q.waiters, func(w *waiter) bool {
 		l := w.lease
 		w.size = max(w.need, min(w.size, int(u.share(guaranteedShare)))) // a guess must not prolong the wait
 		c := q.claimOf(l, w.size)
-		c.onTrial = (w.onTrial && c.pace == paceUnknown) || (w == newest && q.mayGoOnLateTrial(w, u))
+		c.onTrial = w == trial || (w == newest && q.mayGoOnLateTrial(w, u))
 		switch {
 		case q.stopped || w.canceled.Load() || l.account.closed.Load():
 			w.result = context.Canceled
@@ -159,6 +167,9 @@ func (q *queue) pass(now time.Duration) (finished []*waiter, deadline time.Durat
 			u = q.usage()
 		case !w.isInput && q.take(l, w.size, (!q.barred.stops(c) && c.fits(u)) || c.breaksDeadlock(l, u)):
 			l.grant = l.used + w.size
+			if c.onTrial && c.pace != paceFast {
+				q.trials[l.account] = now
+			}
 			q.shortage = shortage{}
 			u = q.usage()
 		case !w.isInput && q.wouldNotFitAlone(w, u) && q.shortage.observe(now) >= peakPeriod:
@@ -182,6 +193,9 @@ func (q *queue) pass(now time.Duration) (finished []*waiter, deadline time.Durat
 		return true
 	})
 	q.length.Store(int64(len(q.waiters)))
+	if slices.Contains(finished, trial) {
+		q.wake() // for the next trial
+	}
 	q.serving = len(q.waiters) > 0
 	return finished, deadline
 }

@@ -351,6 +351,44 @@ func TestQueue_TriesClientsThatArrivedBeforeTheReadersCountedAsSlow(t *testing.T
 	})
 }
 
+// Slow clients keep arriving, faster than they can be tried. The test closes failed trials as a server does.
+func TestQueue_SlowNewcomersDoNotStarveAnEstablishedClient(t *testing.T) {
+	for seed := range uint64(10) {
+		synctest.Test(t, func(t *testing.T) {
+			rng := rand.New(rand.NewPCG(seed, 3))
+			b := newTestBudget()
+			defer b.Stop()
+			established := openAccount(b).Lease()
+			arrival := 20 + rng.IntN(40)
+			served := make(chan error, 1)
+			var readers []*Account
+			for step := range arrival + int(2*MaxTrial/(400*time.Millisecond)) {
+				if step == arrival {
+					established.Await(1<<20, MaxWait, func(err error) { served <- err })
+				}
+				a := openAccount(b)
+				readers = append(readers, a)
+				l := a.Lease()
+				l.Await(1<<19+rng.IntN(1<<19), MaxWait, func(error) { a.SetFast(false) })
+				time.Sleep(400 * time.Millisecond)
+				shortfall := b.TrialShortfall()
+				for _, a := range readers {
+					if shortfall > 0 && a.HasFailedTrial() {
+						shortfall -= a.Leased()
+						a.Close()
+					}
+				}
+			}
+			if len(served) == 0 || <-served != nil {
+				t.Errorf("seed %d: the client was not served within %v", seed, 2*MaxTrial)
+			}
+			if readers[0].Leased() == 0 {
+				t.Errorf("seed %d: a reader within the share of slow readers was closed", seed)
+			}
+		})
+	}
+}
+
 func TestQueue_EndsEveryWait(t *testing.T) {
 	for name, test := range map[string]struct {
 		event func(b *Budget, limit *int64)

@@ -1,9 +1,6 @@
 package budget
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // This file contains the rules by which the queue divides memory among leases. All shares are
 // fractions of Budget.RequestCapacity, which this file calls the capacity.
@@ -65,22 +62,34 @@ type claim struct {
 }
 
 func (q *queue) claimOf(l *Lease, n int) claim {
-	return claim{held: int64(l.Held()), more: int64(n), pace: l.account.loadPace()}
+	c := claim{held: int64(l.Held()), more: int64(n), pace: l.account.loadPace()}
+	if l.isForWork && q.hasSlowReaders() {
+		c.pace = paceFast
+	}
+	return c
+}
+
+// hasSlowReaders reports whether clients that are known to be slow hold enough memory to delay others.
+func (q *queue) hasSlowReaders() bool {
+	slow := q.leased[paceSlow].Load()
+	return slow > 0 && slow > q.usage().share(idleShare)
+}
+
+// within reports whether the claim fits in a share of which leased bytes are in use.
+func (c claim) within(u usage, leased, share int64) bool {
+	return leased+c.more <= u.share(share) || leased-c.held <= u.share(idleShare)
 }
 
 // fits reports whether the claim can be met, if it is its turn.
 func (c claim) fits(u usage) bool {
-	within := func(leased, share int64) bool {
-		return leased+c.more <= u.share(share) || leased-c.held <= u.share(idleShare)
-	}
 	total := u.fast + u.unproven
 	switch {
-	case c.onTrial && !within(u.unproven, trialShare):
+	case c.onTrial && !c.within(u, u.unproven, trialShare):
 		return false
-	case c.pace != paceFast && !c.onTrial && !within(u.unproven, unprovenShare):
+	case c.pace != paceFast && !c.onTrial && !c.within(u, u.unproven, unprovenShare):
 		return false
 	case c.more <= u.free:
-		return within(total, leaseShare)
+		return c.within(u, total, leaseShare)
 	}
 	return total-c.held <= u.share(idleShare) && c.held+c.more <= u.share(guaranteedShare)
 }
@@ -95,7 +104,7 @@ func (c claim) breaksDeadlock(l *Lease, u usage) bool {
 	}
 	q := &l.account.budget.queue
 	moving := u.unproven - q.parked[paceUnknown].Load() - q.parked[paceSlow].Load()
-	if c.pace == paceFast {
+	if l.account.loadPace() == paceFast {
 		moving = u.fast - q.parked[paceFast].Load()
 	}
 	return moving <= u.share(idleShare)
@@ -116,32 +125,6 @@ func (q *queue) takeInput(w *waiter, heldByWaiters int64) bool {
 	}
 	a.Add(w.need)
 	return true
-}
-
-// mayGoOnTrial reports whether a request that joins the queue now may overtake the requests of other
-// unproven clients. While slow readers occupy their share, a new client could otherwise never show
-// that it is fast.
-func (q *queue) mayGoOnTrial(a *Account) bool {
-	return a.loadPace() == paceUnknown && q.leased[paceSlow].Load() > q.usage().share(idleShare)
-}
-
-// newestUnknown returns the last waiter for a lease whose client has not shown its pace, or nil.
-func (q *queue) newestUnknown() *waiter {
-	for _, w := range slices.Backward(q.waiters) {
-		if !w.isInput && w.lease.account.loadPace() == paceUnknown {
-			return w
-		}
-	}
-	return nil
-}
-
-// mayGoOnLateTrial is like mayGoOnTrial, for the waiter that newestUnknown returns. It takes a second
-// or two to recognize slow readers, and a client that arrives meanwhile would otherwise wait for their
-// whole crowd. Such clients are tried one at a time, starting with the newest, until one of them turns
-// out to be slow too. That client must leave enough of trialShare for another request of its size.
-func (q *queue) mayGoOnLateTrial(w *waiter, u usage) bool {
-	hasRoom := u.unproven <= u.share(unprovenShare) && u.unproven+2*int64(w.size) <= u.share(trialShare)
-	return hasRoom && q.mayGoOnTrial(w.lease.account)
 }
 
 // A barrier records which later requests must not overtake the requests that are waiting.

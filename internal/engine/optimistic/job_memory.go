@@ -8,6 +8,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // This file charges a job's memory to the lease of its request, and makes the job wait if memory is
@@ -76,6 +77,10 @@ func freeAttempts(jobs []*job) {
 
 // runOnLease calls j.run. The result is errShort if the run has been refused any memory.
 func (b *jobBatch) runOnLease(j *job) error {
+	// A pipeline's scripts are queued together, so this one may have been behind a script that gave up.
+	if j.conn.client.State().SkipsWrites.Load() && j.request.MayWrite() {
+		return request.ErrSkipped
+	}
 	m := &j.memory
 	j.w.Begin(m.lease)
 	err := j.run(b)
@@ -85,6 +90,7 @@ func (b *jobBatch) runOnLease(j *job) error {
 	if err == nil {
 		err = b.ws.countReply(j)
 	}
+	m.lease.CheckReply(len(j.w.Buf))
 	if j.w.End() != nil || errors.Is(err, errShort) {
 		j.outcome = outcomeOpen // a stored reply has been discarded too, and will be found again
 		m.lease.Lack(max(m.peak-m.lease.Used(), 1))
@@ -117,6 +123,7 @@ func (b *jobBatch) awaitMemory() (finished int) {
 		err = remote.ErrValueTooLarge
 	}
 	if !j.outcome.isFinal() && !e.replyIfExecuted(j) {
+		j.conn.client.State().NoteFailure(&j.request.Request, err)
 		j.fail(err)
 	}
 	return 1

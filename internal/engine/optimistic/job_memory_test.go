@@ -140,6 +140,27 @@ func TestJob_FailsWithoutEffectIfItsWaitForMemoryEnds(t *testing.T) {
 	})
 }
 
+func TestJob_WaitsForSlowReadersOnlyIfItsReplyIsLarge(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f *fixture) {
+		enginetest.Write(t, f.Dataset, "SETRANGE {k}large 199999 x")
+		slow := f.newClient().client
+		slow.Account.SetFast(false)
+		slow.Lease().Force(int(f.Buffers.RequestCapacity() / 16 * 10))
+		time.AfterFunc(time.Second, slow.Account.Close)
+		for _, test := range []struct {
+			source string
+			waits  bool
+		}{{`return #redis.call('GET', KEYS[1])`, false}, {`return redis.call('GET', KEYS[1])`, true}} {
+			began := time.Now()
+			f.start(t, f.eval(test.source, "{k}large"))
+			got := f.next()
+			if took := time.Since(began); !strings.Contains(got, "200000") || (took > time.Second/2) != test.waits {
+				t.Errorf("%s returned %.40q after %v, want a result and waits = %v", test.source, got, took, test.waits)
+			}
+		}
+	})
+}
+
 // A proxy repeats a rejected job with the same idempotency key. Once it has been executed, every retry
 // receives the stored reply, however small its lease is.
 func TestJob_IsRejectedBeforeItsCommitIfTheSenderCannotHoldTheReply(t *testing.T) {

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
@@ -41,6 +42,7 @@ func (s *frontEnd) reserveForCommand(spec *command.Spec, args [][]byte) bool {
 		// A blocking command, such as BLPOP, is charged twice while it waits.
 		extra = memory.Request()
 	}
+	inTransaction := s.transaction.open // a failure discards all of its writes
 	err := memory.Charge(extra)
 	switch {
 	case err == nil:
@@ -54,6 +56,9 @@ func (s *frontEnd) reserveForCommand(spec *command.Spec, args [][]byte) bool {
 	// The rejected command, such as EXEC, would have ended the transaction, so end it here.
 	case s.transaction.open:
 		s.dropTransaction()
+	}
+	if err == budget.ErrWaited && (isWrite(spec) || inTransaction) {
+		s.conn.State.SkipsWrites.Store(true)
 	}
 	s.replyError(spec, err)
 	return false

@@ -87,5 +87,7 @@
 //   - Every accepted request receives exactly one reply, unless its connection is closed.
 //   - The reply to a write is never dropped for lack of buffer memory, as long as the client keeps
 //     reading.
+//   - If a RESP write gives up waiting for memory, the writes that were sent behind it are rejected
+//     (request.ClientState.SkipsWrites).
 //   - A pipelined GET or SET does not allocate. Tests enforce this.
 package session

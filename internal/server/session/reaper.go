@@ -80,10 +80,11 @@ func (s *Shared) RunReaper() {
 	}
 }
 
-// ReapAll closes stalled readers if buffer memory is short, and then calls Reap for every
+// ReapAll closes stalled and slow readers if buffer memory is short, and then calls Reap for every
 // connection.
 func (s *Shared) ReapAll(now int64) {
 	s.Reclaimer.closeStalledReaders(now)
+	s.Reclaimer.closeFailedTrials()
 	for _, ses := range s.Connections.Open() {
 		s.Connections.Reap(ses, now)
 	}

@@ -172,6 +172,31 @@ func (r *Reclaimer) closeStalledReaders(now int64) {
 	}
 }
 
+// closeFailedTrials disconnects clients that were granted memory to show that they read quickly, and have
+// not done so, until the next new client can be tried. It starts with the newest connection.
+func (r *Reclaimer) closeFailedTrials() {
+	shortfall := r.process.Buffers.TrialShortfall()
+	if shortfall == 0 {
+		return
+	}
+	var failed []*Session
+	for _, ses := range r.connections.Open() {
+		isReading := ses.Status.OutSince.Load() != 0 && ses.Account.Leased() > budget.Prompt
+		if isReading && ses.Account.HasFailedTrial() {
+			failed = append(failed, ses)
+		}
+	}
+	slices.SortFunc(failed, func(a, b *Session) int { return cmp.Compare(b.ID, a.ID) })
+	for _, victim := range failed {
+		if shortfall <= 0 {
+			return
+		}
+		shortfall -= victim.Account.Leased()
+		r.connections.Disconnect(victim, metrics.ClosedBufferLimit,
+			"the client reads slowly, slow readers have used up their memory, and new clients are waiting")
+	}
+}
+
 // evict discards the connection's unexecuted requests, and closes the connection once the replies
 // to the executed ones have been sent. It is safe for concurrent use.
 func (s *Session) evict(held int64) {

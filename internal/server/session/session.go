@@ -21,6 +21,8 @@ type Link interface {
 	Disconnect()
 	// Trim arranges for Session.Trim to be called on the session's goroutine.
 	Trim()
+	// HasInput is described at netloop.Socket.
+	HasInput() bool
 }
 
 // Session holds the state of one client connection.

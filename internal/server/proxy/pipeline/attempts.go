@@ -6,6 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/request/forward"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -58,7 +59,7 @@ func (p *Pipeline) start(c *Call) {
 		p.conclude(c)
 	case c.phase != unsent:
 	case c.skipped:
-		p.fail(c, errSkipped)
+		p.fail(c, request.ErrSkipped)
 	default:
 		p.requireSessionIndex(c)
 		p.begin(c)
@@ -241,9 +242,9 @@ func (p *Pipeline) recordFailure(c *Call) {
 // conclude acts on the result of the call at the head of a queue.
 func (p *Pipeline) conclude(c *Call) {
 	switch remedy := p.remedyFor(c); {
-	// Even a final rejection is replaced, because only errSkipped stops the calls behind this one.
+	// Even a final rejection is replaced, because only ErrSkipped stops the calls behind this one.
 	case c.skipped && !c.Result.IsSettled():
-		p.fail(c, errSkipped)
+		p.fail(c, request.ErrSkipped)
 	case remedy == accept:
 		p.accept(c)
 	case remedy == backOff:

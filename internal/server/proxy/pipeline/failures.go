@@ -3,6 +3,7 @@ package pipeline
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // This file ensures that a failure does not leave a gap in the commands that a pipeline applies to
@@ -12,11 +13,6 @@ import (
 // last five commands then fail without further attempts. If they were executed, the list could be
 // missing an element, or the fourth command could still take effect after them. Each of them might
 // also have to wait for the full request-timeout again.
-
-// errSkipped is the reply to a command that follows a failed command in the same scope. It must not
-// be modified.
-var errSkipped = wire.NewError(wire.Unavailable,
-	"an earlier command in this pipeline failed, so this command was not executed")
 
 // IsTransient reports whether a status is caused by an outage or overload, as a timeout is, and not
 // by the request itself.
@@ -76,7 +72,7 @@ func (f *failedScopes) affects(in *Arrival) bool {
 func (p *Pipeline) CheckEarlierWrites() error {
 	p.resetOldPipeline()
 	if p.order.failed.includes(allPartitions) {
-		return errSkipped
+		return request.ErrSkipped
 	}
 	return nil
 }
@@ -92,9 +88,9 @@ func (p *Pipeline) resetOldPipeline() {
 	}
 }
 
-// skipSuccessors makes the calls behind c fail with errSkipped if c has failed transiently. It marks
-// only the next call, which passes the mark on when it fails in turn. If c is a write, it also
-// records the failure for the part of the pipeline that has not been read yet.
+// skipSuccessors makes the calls behind c fail with request.ErrSkipped if c has failed transiently.
+// It marks only the next call, which passes the mark on when it fails in turn. If c is a write, it
+// also records the failure for the part of the pipeline that has not been read yet.
 func (p *Pipeline) skipSuccessors(c *Call) {
 	if c.link.queue == nil || !IsTransient(c.Result.Status) {
 		return

@@ -32,6 +32,8 @@ type Conn struct {
 	Delivered chan *session.PendingReply
 	// LargestReply is the size of the largest frame that RoundTrip has received.
 	LargestReply int
+	// SocketHasInput pretends that the client has sent input that the driver has not read yet.
+	SocketHasInput bool
 
 	out    []byte // output collected from the session but not yet read by the test
 	lastID uint32 // ID of the most recent native request
@@ -78,6 +80,7 @@ func (h *Harness) Dial() *resptest.Client {
 
 func (c *Conn) Deliver(w *session.PendingReply) { c.Delivered <- w }
 func (c *Conn) Disconnect()                     {}
+func (c *Conn) HasInput() bool                  { return c.SocketHasInput }
 func (c *Conn) Trim()                           { c.Session.Trim() }
 
 // Exchange feeds raw bytes to the session, waits until no request is in flight, and returns all
