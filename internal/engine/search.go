@@ -15,12 +15,12 @@ import (
 // optimistic, and do not come here.
 func (c *conn) executeSearch(r *request.Request) task {
 	if r.Commands[0].DeletesDocuments() {
-		documents := func(r *request.Request, later *request.Reply) (keys [][]byte, err error) {
+		documents := func(r *request.Request, later *request.Reply) (found request.Documents, err error) {
 			err = r.WithMemory(later, func() (err error) {
-				keys, err = c.engine.search.Keys(r, c.client, later.Lease)
+				found, err = c.engine.search.Documents(r, c.client, later.Lease)
 				return err
 			})
-			return keys, err
+			return found, err
 		}
 		return c.connectJobs().DropWithDocuments(r, c.plan.Target, documents)
 	}

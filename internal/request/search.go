@@ -3,6 +3,7 @@ package request
 import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
@@ -36,6 +37,21 @@ func (c *Command) DeletesDocuments() bool {
 		return len(c.Args) == 2 || (len(c.Args) == 3 && len(c.Args[2]) == 0)
 	}
 	return false
+}
+
+// Documents lists the documents that a command such as FT.DROPINDEX DD deletes.
+type Documents struct {
+	Keys [][]byte // with their database prefixes
+	// Applied holds a log index for each partition in Slots. It was reached after the command had
+	// begun, and before the keys were listed.
+	Applied []uint64
+	Slots   *ring.Table
+}
+
+// IsLaterWrite reports whether the given version of a key is newer than the command. A split does not
+// affect the result, because the new partition continues the indexes of its parent.
+func (d *Documents) IsLaterWrite(key []byte, version uint64) bool {
+	return version > d.Applied[d.Slots.Of(key)]
 }
 
 // AuthorizeIndex returns an *auth.Denial unless the caller may run the request's FT.* command on an

@@ -247,6 +247,40 @@ func TestDefinitions_RequirePermissionToReadTheWholePrefix(t *testing.T) {
 	})
 }
 
+// A client that has seen the deletion begin stores strings and new documents under the names of
+// documents. The test uses the real clock, so that those writes arrive between two transactions.
+func TestDropIndex_DeletesNoLaterWrite(t *testing.T) {
+	const documents = 20_000
+	test := func(t *testing.T, addr string) {
+		c := dialRESP3(t, addr, createIndex)
+		var fill, rewrite [][]string
+		exists := []any{"EXISTS"}
+		for i := range documents {
+			key := fmt.Sprint("doc:", i)
+			fill = append(fill, []string{"HSET", key, "n", "1"})
+			if i%200 == 0 {
+				rewrite = append(rewrite, [][]string{{"SET", key, "new"}, {"HSET", key, "n", "2"}}[i/200%2])
+				exists = append(exists, key)
+			}
+		}
+		c.Pipeline(fill)
+		admin := dialRESP3(t, addr)
+		admin.Timeout = time.Minute
+		admin.Send("FT.DROPINDEX idx DD")
+		for deadline := time.Now().Add(time.Minute); c.Int("DBSIZE") == documents; {
+			if time.Now().After(deadline) {
+				t.Fatalf("FT.DROPINDEX deleted nothing and returned %q", admin.Receive())
+			}
+		}
+		c.Pipeline(rewrite)
+		admin.WantNext("+OK")
+		c.Want(len(rewrite), exists...)
+		c.Want(len(rewrite), "DBSIZE")
+	}
+	t.Run("standalone", func(t *testing.T) { test(t, vegadbtest.Start(t).Addr()) })
+	t.Run("cluster", func(t *testing.T) { test(t, startUnreplicated(t).Addrs()[0]) })
+}
+
 func TestDropIndex_DeletesOnlyTheDocumentsWithDD(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, _ string) {
 		const fill = `EVAL "for i = 1, 1100 do redis.call('HSET', 'doc:' .. i, 'n', i) end return 1" 0`

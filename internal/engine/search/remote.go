@@ -178,6 +178,7 @@ func (r *round) receive(call *exchange.Call, from assignment) error {
 	}
 	for _, at := range positions {
 		r.seen[at.partition].Store(at.index)
+		r.applied[at.partition] = at.index
 	}
 	switch outcome {
 	case outcomeResult:

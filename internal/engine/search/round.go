@@ -68,8 +68,8 @@ type search struct {
 
 	routes routes
 
-	w    *resp.Writer // receives the reply for actionRows and actionSummary
-	keys [][]byte     // the result of actionKeys
+	w     *resp.Writer      // receives the reply for actionRows and actionSummary
+	found request.Documents // the results of actionBarrier and actionKeys
 
 	// useDefinitions, if not nil, receives the index definitions. The search then ends without
 	// querying an index.
@@ -123,12 +123,22 @@ func (s *Service) Execute(r *request.Request, client request.Client, out *reques
 	return err
 }
 
-// Keys returns the stored keys of all documents in the index named by the command's first argument.
-// It blocks until the list is complete.
-func (s *Service) Keys(r *request.Request, client request.Client, lease *budget.Lease) ([][]byte, error) {
+// Documents returns all documents in the index named by the command's first argument. It blocks until
+// the list is complete.
+func (s *Service) Documents(
+	r *request.Request, client request.Client, lease *budget.Lease,
+) (request.Documents, error) {
+	// Both rounds are part of a write, so they use the settings of actionKeys.
 	c := s.newSearch(r, client, lease, actionKeys)
+	c.action = actionBarrier
+	if err := c.run(defaultTimeout); err != nil {
+		return request.Documents{}, err
+	}
+	found := c.found // a paused round passes another barrier
+	c.action = actionKeys
 	err := c.run(defaultTimeout)
-	return c.keys, err
+	found.Keys = c.found.Keys
+	return found, err
 }
 
 // Definitions returns the current index definitions of the request's database, wherever they are
@@ -210,6 +220,7 @@ func (c *search) round(ctx context.Context, action action, pause uint64) error {
 	r.pause = pause
 	slots := c.data.Slots.Load()
 	r.routes = &c.routes
+	r.applied = make([]uint64, slots.Len())
 	if err := r.assignPartitions(slots); err != nil {
 		return err
 	}
@@ -259,7 +270,12 @@ func (c *search) round(ctx context.Context, action action, pause uint64) error {
 	case actionSummary:
 		rows.WriteInfo(c.w, r.definition.Name, r.index.schema, r.summary, r.progress)
 	case actionKeys:
-		c.keys = r.keys
+		c.found.Keys = r.keys
+	case actionBarrier:
+		for _, at := range r.assigned {
+			r.applied[at.partition] = c.data.Set.Reader.Applied(c.data.Partitions[at.partition])
+		}
+		c.found = request.Documents{Applied: r.applied, Slots: slots}
 	}
 	return nil
 }

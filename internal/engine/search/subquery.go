@@ -77,6 +77,7 @@ type round struct {
 	summary  index.Summary
 	progress float64 // build progress on the slowest node
 	keys     [][]byte
+	applied  []uint64 // by partition: the log index that the searched replica has reached
 }
 
 func (s *Service) newRound(ctx context.Context, q subquery, lease *budget.Lease) *round {
