@@ -29,6 +29,12 @@ import (
 // executeListing executes a command that lists or counts keys, such as KEYS, SCAN or DBSIZE. It
 // returns a nil task if the reply is already complete.
 func (c *conn) executeListing(r *request.Request, out *request.Reply) (task, error) {
+	if !r.FromReplicas && coversNode(r) && c.engine.isRedisReplica() {
+		// Like a Redis replica, the node lists its keys even without READONLY. Its client may still
+		// regard it as a master.
+		r.FromReplicas = true
+		defer func() { r.FromReplicas = false }()
+	}
 	if c.engine.Clustered && r.FromReplicas && r.Level != wire.Local {
 		return c.engine.listLater(r, nil, c.listReplicas), nil
 	}
@@ -61,11 +67,15 @@ func (c *conn) listBriefly(r *request.Request, out *request.Reply) error {
 }
 
 // listKeys implements list and listBriefly.
-func (c *conn) listKeys(r *request.Request, out *request.Reply, brief bool) error {
+func (c *conn) listKeys(r *request.Request, out *request.Reply, brief bool) (err error) {
 	e := c.engine
 	cmd := &r.Commands[0]
 	// The second argument makes the listing fail if a partition has no known leader.
 	listing := e.NewListing(r.FromReplicas, true)
+	if coversNode(r) {
+		listing.KnownSince = c.knownSince(cmd.Spec.Tag)
+		defer func() { c.noteMove(cmd.Spec.Tag, err) }()
+	}
 	// The reply may reflect any write so far. Setting Position holds it back until those writes are
 	// as durable as the fsync policy requires.
 	defer func() { out.Position = e.LatestPosition() }()
@@ -94,7 +104,12 @@ func (c *conn) listKeys(r *request.Request, out *request.Reply, brief bool) erro
 	listing.MustNotWait = brief
 	lister := e.NewLister(listing, r.Caller, out.Lease)
 	lister.Brief = brief
-	err := lister.Execute(out.W, *cmd)
+	if cmd.Spec.Tag == command.TagKeys {
+		source := &dataset.ViewListing{Listing: listing}
+		defer source.Close()
+		lister.Source = source
+	}
+	err = lister.Execute(out.W, *cmd)
 	return dataset.ClientError(err, lister.Args.Slot)
 }
 
@@ -165,7 +180,7 @@ var errReplicaBehind = resp.NewError("CLUSTERDOWN",
 // node that leads nothing as a complete copy of its master, so on such a node they include the
 // replicas that are still loading.
 func (e *Engine) replicasToList() []*partition.Partition {
-	isMaster := slices.ContainsFunc(e.Present(), e.Leadership.Leads)
+	isMaster := e.leadsAny()
 	return slices.DeleteFunc(slices.Clone(e.Present()), func(p *partition.Partition) bool {
 		isExpected := !isMaster && p.Mode() == partition.ModeRaft
 		return !isExpected && !e.Leadership.HasReplica(p)

@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -174,4 +175,42 @@ func TestKeys_DoesNotBlockOtherClients(t *testing.T) {
 	}
 	other.Want("+PONG", "PING")
 	busy.WantNext(slices.Repeat([]any{"key-..."}, 5000), "+PONG")
+}
+
+// A proxy reads the pages of KEYS from one view, whatever happens to the keys between them. If it
+// repeats a request, it must be told to start over rather than miss a page.
+func TestScan_OfAViewShowsOnePointInTime(t *testing.T) {
+	const keys = 500
+	h := harness.New(t, harness.Options{Settings: func(s *config.Server) { s.Partitions = 4 }})
+	c := h.Connect()
+	for i := range keys {
+		c.Do(fmt.Sprintf("SET old:%d v", i))
+	}
+	native := h.ConnectNative()
+	read := func(cursor uint64) (page wire.ScanPage, body string) {
+		const flags = wire.ScanKeysOnly | wire.ScanOneDatabase
+		reply := native.Call(wire.OpScan, flags, wire.AppendScan(nil, cursor, 20, ""))
+		if err := page.Decode(flags, reply.Body); err != nil {
+			t.Fatalf("SCAN at cursor %#x returned %v: %v", cursor, reply.Status, err)
+		}
+		return page, string(reply.Body)
+	}
+	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
+	var listed string
+	var previous uint64
+	for cursor := request.NewViewCursor(0); cursor != 0; {
+		page, body := read(cursor)
+		listed += body
+		previous = cursor
+		cursor = page.NextCursor
+		for range 20 {
+			c.Do(fmt.Sprintf("RENAME old:%d new:%[1]d", rng.IntN(keys)))
+		}
+	}
+	if old, renamed := strings.Count(listed, "old:"), strings.Count(listed, "new:"); old != keys || renamed != 0 {
+		t.Errorf("the view had %d old and %d new names, want %d and 0", old, renamed, keys)
+	}
+	if page, _ := read(previous); page.Len() != 0 || page.NextCursor != request.NewViewCursor(0) {
+		t.Errorf("a used cursor returned %d keys and cursor %#x, want no keys and a new view", page.Len(), page.NextCursor)
+	}
 }

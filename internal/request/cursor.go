@@ -62,6 +62,31 @@ const (
 // CursorPartition returns the partition number in a native scan cursor.
 func CursorPartition(cursor uint64) int { return int(cursor >> CursorBits) }
 
+// A proxy executes KEYS with keys-only scans whose cursors refer to a point-in-time view on the
+// leader. Such a cursor has no tag, and its offset identifies the view:
+//
+//	63     48 47  34 33    0
+//	partition |  0  |  view
+//
+// View 1 opens a new view. A node that no longer has the requested view returns that cursor too, so
+// that the proxy starts the partition over. To a node of release 0.6.0, it is an ordinary cursor whose
+// tag does not match.
+const newView = 1
+
+// IsViewCursor reports whether a native cursor refers to a view.
+func IsViewCursor(cursor uint64) bool { return cursor&startedBit == 0 && cursor&offsetMask != 0 }
+
+// ViewCursor returns a cursor for a view of the partition that is derived from the given hash.
+func ViewCursor(partition int, hash uint64) uint64 {
+	return uint64(partition)<<CursorBits | max(hash&offsetMask, newView+1)
+}
+
+// NewViewCursor returns the cursor that opens a view of the partition.
+func NewViewCursor(partition int) uint64 { return uint64(partition)<<CursorBits | newView }
+
+// StartsPartition reports whether a native cursor is at the start of its partition.
+func StartsPartition(cursor uint64) bool { return cursor&(1<<CursorBits-1) == 0 }
+
 // CursorSpare returns the number of low offset bits that a short cursor omits for the given
 // partition. These bits must be 0 in any native cursor that is to be returned to a RESP client.
 func CursorSpare(partition int) int {

@@ -235,10 +235,9 @@ func (l *Lister) keys(w *resp.Writer, args [][]byte) error {
 	if invalid := l.Args.parseOption([]byte("match"), args[1]); invalid != nil {
 		return invalid
 	}
-	slots := l.Slots()
-	err := l.walk(0, l.list.Add, func(uint64) bool { return true })
-	// The walk may have visited a key twice if it was remote or if a partition split.
-	if err == nil && (l.Remote || l.Slots() != slots) {
+	err := l.collectKeys()
+	// A node of release 0.6.0 has no views, and repeats keys if it takes over a partition.
+	if err == nil && l.Remote {
 		if !l.hold(l.list.N * sliceBytes) {
 			return errNoMemoryForStep
 		}
@@ -251,6 +250,31 @@ func (l *Lister) keys(w *resp.Writer, args [][]byte) error {
 		l.finishList().Write(w)
 	}
 	return err
+}
+
+// collectKeys adds all matching keys to l.list. It starts over if a partition splits meanwhile, because
+// it could have read the keys that moved at two points in time, or not at all.
+func (l *Lister) collectKeys() error {
+	partitions := l.Slots().Len()
+	for {
+		known := partitions
+		l.list = KeyList{}
+		var complete KeyList // the keys of the partitions before the current one
+		err := l.walk(0, l.list.Add, func(next uint64) bool {
+			// A router's cursor may reach a new partition before its slot table does.
+			partitions = max(partitions, CursorPartition(next)+1)
+			if StartsPartition(next) {
+				complete = l.list
+			} else if next == NewViewCursor(CursorPartition(next)) {
+				l.list = complete
+			}
+			return true
+		})
+		partitions = max(partitions, l.Slots().Len())
+		if err != nil || partitions == known {
+			return err
+		}
+	}
 }
 
 // scan executes SCAN.

@@ -73,3 +73,37 @@ func TestLister_ChargesForKeysBeforeCopyingThem(t *testing.T) {
 		}
 	}
 }
+
+// scriptedPages is a KeySource that returns one key and the next cursor per step.
+type scriptedPages struct {
+	KeySource
+	keys    []string
+	cursors []uint64
+}
+
+func (s *scriptedPages) Failure() error { return nil }
+
+func (s *scriptedPages) Walk(_ *store.Filter, _ uint64, _ int, visit func(*store.Entry)) (next uint64) {
+	visit(&store.Entry{Key: []byte(s.keys[0])})
+	next = s.cursors[0]
+	s.keys = s.keys[1:]
+	s.cursors = s.cursors[1:]
+	return next
+}
+
+func TestKeys_DiscardsThePagesOfAViewThatWasLost(t *testing.T) {
+	var account budget.Account
+	account.Open(budget.New(func() int64 { return 1 << 20 }))
+	lease := account.Lease()
+	l := Lister{Lease: &lease, OutputLimit: 1 << 20, Remote: true, Slots: func() *ring.Table { return ring.Even(2) }}
+	l.Source = &scriptedPages{
+		keys:    []string{"first", "stale", "stale too", "second"},
+		cursors: []uint64{1 << CursorBits, ViewCursor(1, 7), NewViewCursor(1), 0},
+	}
+	w := resp.Writer{Proto: 2}
+	keys := &command.Spec{Handling: command.Handling{Tag: command.TagKeys}}
+	err := l.Execute(&w, Command{Spec: keys, Args: resp.Args("KEYS", "*")})
+	if want := "*2\r\n$5\r\nfirst\r\n$6\r\nsecond\r\n"; err != nil || string(w.Buf) != want {
+		t.Errorf("KEYS returned %q, %v; want %q", w.Buf, err, want)
+	}
+}

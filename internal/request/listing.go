@@ -121,7 +121,7 @@ func (l *KeyList) Add(key []byte) {
 func (l *KeyList) Size() int { return len(l.encoded.Buf) }
 
 // RemoveDuplicates removes duplicate keys from the list. An iteration over the keyspace can visit a
-// key twice after a partition split or a leader change, which is acceptable for SCAN but not for
+// key twice after a leader change, which is acceptable for SCAN but not for
 // KEYS.
 func (l *KeyList) RemoveDuplicates() {
 	keys := make([][]byte, 0, l.N)

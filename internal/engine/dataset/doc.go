@@ -17,7 +17,7 @@
 // cluster, Commit proposes the entry to the partition's Raft group, and the result arrives later
 // through a callback.
 //
-// The package also scans and counts keys, for commands such as SCAN and DBSIZE. It is independent
+// The package also lists and counts keys, for commands such as KEYS and DBSIZE. It is independent
 // of client connections and does not decide which strategy executes a request. See package engine
 // for both topics.
 package dataset

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -28,6 +29,9 @@ type Listing struct {
 	Now int64
 	// MustNotWait makes the listing fail with request.ErrLongListing instead of waiting.
 	MustNotWait bool
+	// KnownSince, if not zero, is a time at which the client knew which partitions this node leads. The
+	// listing fails with ErrLeaderMoved rather than omit a partition that the node has led since.
+	KnownSince time.Time
 
 	err     error                  // why a call to Walk failed
 	settled []*partition.Partition // partitions in which the listing has already waited
@@ -39,7 +43,13 @@ type Listing struct {
 	// misleading.
 	strict bool
 	gap    bool
+	moved  bool // whether Includes has skipped a partition that the node has led since KnownSince
 }
+
+// ErrLeaderMoved has the code that makes cluster clients fetch the slots again. MOVED would make them
+// send the command to the new leader instead, and take that node's keys for this node's.
+var ErrLeaderMoved = resp.NewError("CLUSTERDOWN",
+	"Some slots have moved from this node to another master; refresh the list of masters and start over")
 
 var errGap = resp.NewError("CLUSTERDOWN",
 	"Some partitions have no known leader, so their keys would be missing; try again in a moment")
@@ -59,12 +69,13 @@ func (d *Dataset) NewListing(fromReplicas, strict bool) *Listing {
 func (l *Listing) Includes(p *partition.Partition) bool {
 	leadership := l.data.Leadership
 	switch {
-	case l.fromReplicas:
-		return leadership.HasReplica(p)
-	case leadership.Leads(p):
+	case l.fromReplicas && leadership.HasReplica(p), !l.fromReplicas && leadership.Leads(p):
 		return true
+	case l.strict && !l.fromReplicas && errors.Is(leadership.Leader(p), partition.ErrNoLeader):
+		l.gap = true
+	case !l.KnownSince.IsZero() && p.Raft().LastLed().After(l.KnownSince):
+		l.moved = true
 	}
-	l.gap = l.gap || (l.strict && errors.Is(leadership.Leader(p), partition.ErrNoLeader))
 	return false
 }
 
@@ -127,6 +138,9 @@ func (l *Listing) visitSettled(key []byte, visit func(*store.Entry)) error {
 // scan is like Walk, but does not wait for any writes.
 func (l *Listing) scan(filter *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
 	if !l.Redirects {
+		if l.isInterrupted(cursor) {
+			l.moved = true
+		}
 		return l.data.Scan(filter, cursor, limit, l.Includes, visit)
 	}
 	p := l.data.Partitions[request.CursorPartition(cursor)]
@@ -142,6 +156,17 @@ func (l *Listing) scan(filter *store.Filter, cursor uint64, limit int, visit fun
 	return next
 }
 
+// isInterrupted reports whether cursor is in the middle of a partition that this node has stopped
+// leading. Such a scan began before the move, even if it continues on a newer connection.
+func (l *Listing) isInterrupted(cursor uint64) bool {
+	number := request.CursorPartition(cursor)
+	if l.KnownSince.IsZero() || request.StartsPartition(cursor) || number >= len(l.data.Present()) {
+		return false
+	}
+	p := l.data.Partitions[number]
+	return !l.Includes(p) && !p.Raft().LastLed().IsZero()
+}
+
 // Failure implements request.KeySource.
 func (l *Listing) Failure() error {
 	switch {
@@ -149,6 +174,8 @@ func (l *Listing) Failure() error {
 		return request.ErrShutdown
 	case l.err == nil && l.gap:
 		return errGap
+	case l.err == nil && l.moved:
+		return ErrLeaderMoved
 	}
 	return l.err
 }

@@ -59,13 +59,13 @@ func (d *Dataset) ScanPartition(filter *store.Filter, cursor uint64, limit int, 
 	}
 	next = table.ScanToMultiple(filter, next, unit, visitOwned)
 	if next == 0 {
-		return d.cursorAfter(number)
+		return d.CursorAfter(number)
 	}
 	return uint64(number)<<request.CursorBits | tagOf(table)<<offsetBits | next>>tagBits
 }
 
-// cursorAfter returns the cursor for the start of the next partition, or 0 after the last one.
-func (d *Dataset) cursorAfter(partition int) uint64 {
+// CursorAfter returns the cursor for the start of the next partition, or 0 after the last one.
+func (d *Dataset) CursorAfter(partition int) uint64 {
 	if partition+1 >= len(d.Present()) {
 		return 0
 	}
@@ -80,7 +80,7 @@ func (d *Dataset) Scan(filter *store.Filter, cursor uint64, limit int, includes 
 	return d.ScanEach(filter, cursor, limit, visit, func(cursor uint64, limit int, visit func(*store.Entry)) uint64 {
 		number := request.CursorPartition(cursor)
 		if !includes(d.Partitions[number]) {
-			return d.cursorAfter(number)
+			return d.CursorAfter(number)
 		}
 		return d.ScanPartition(filter, cursor, limit, visit)
 	})
@@ -106,7 +106,7 @@ func (d *Dataset) ScanEach(filter *store.Filter, cursor uint64, limit int, visit
 		cursor = scanPartition(cursor, limit-visited, counted)
 		pageFull := visited >= limit || keyBytes >= store.MaxScannedKeyBytes || filter.Skipped >= maxSkipped
 		// A nonzero tag or offset means that scanPartition stopped in the middle of the partition.
-		if cursor == 0 || cursor&innerMask != 0 || pageFull {
+		if cursor == 0 || !request.StartsPartition(cursor) || pageFull {
 			break
 		}
 	}
@@ -120,7 +120,12 @@ func (d *Dataset) belongs(entry *store.Entry, partition int) bool {
 	if database.IsStaging(entry.Key) || entry.Definitions() != nil {
 		return false
 	}
-	return !d.Clustered || d.Slots.Load().Of(entry.Key) == partition
+	return d.owns(partition, entry.Key)
+}
+
+// owns reports whether a key in a partition's table has not been moved by a split.
+func (d *Dataset) owns(partition int, key []byte) bool {
+	return !d.Clustered || d.Slots.Load().Of(key) == partition
 }
 
 // CountKeys returns the number of keys in database db, or in all databases if db is database.All.

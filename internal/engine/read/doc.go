@@ -29,7 +29,7 @@
 // # Invariants
 //
 //   - A command or transaction sees all its keys as of a single point in time. GETBATCH and SCAN
-//     may read each key at a different time.
+//     may read each key at a different time, except for the scans that implement KEYS (scan_view_native.go).
 //   - Reply.Position covers every write whose effect is visible in the reply.
 //   - A read holds its stripe locks for at most about a millisecond.
 //

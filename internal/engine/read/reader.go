@@ -18,12 +18,15 @@ type Service struct {
 	// a time slice, such as one regular expression match. Such a step cannot be interrupted, so it
 	// must not hold up other long reads.
 	longStepSemaphore chan struct{}
+
+	views idleViews // see scan_view_native.go
 }
 
 // New returns the read Service for a node.
 func New(data *dataset.Dataset) *Service {
 	return &Service{
 		Dataset:           data,
+		views:             idleViews{byCursor: map[uint64]idleView{}},
 		longReadSemaphore: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2)),
 		longStepSemaphore: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/4)),
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/glob"
@@ -64,12 +63,14 @@ func (f *call) executeCommand(ctx context.Context, w *resp.Writer) error {
 	}
 	// The others are KEYS, SCAN and RANDOMKEY. They have no overall timeout, because Walk applies
 	// request-timeout to each page.
-	slots := c.Slots()
 	lister := &request.Lister{
-		Remote: true, Caller: caller, Lease: w.Lease(), Slots: func() *ring.Table { return slots },
+		Remote: true, Caller: caller, Lease: w.Lease(), Slots: c.Slots,
 		Commands: c.proxy.Commands, OutputLimit: c.proxy.Live.Current().OutputLimit,
 	}
-	lister.Source = &clusterKeys{ctx: ctx, cluster: c.cluster, lease: w.Lease(), lister: lister, level: caller.Level}
+	lister.Source = &clusterKeys{
+		ctx: ctx, cluster: c.cluster, lease: w.Lease(), lister: lister, level: caller.Level,
+		usesViews: cmd.Spec.Tag == command.TagKeys,
+	}
 	w.Begin(w.Lease())
 	return cmp.Or(lister.Execute(w, cmd), w.End())
 }
@@ -94,6 +95,7 @@ type clusterKeys struct {
 	lease     *budget.Lease
 	lister    *request.Lister
 	level     wire.Consistency
+	usesViews bool // whether each partition is read at one point in time
 	err       error
 	pageBytes int // what the lease has paid for the current page
 }
@@ -110,6 +112,9 @@ func (k *clusterKeys) Walk(_ *store.Filter, cursor uint64, limit int, visit func
 	if t := k.lister.Commands.TypeNamed(k.lister.Args.Type); t != nil {
 		req.OpFlags |= wire.ScanOfKind(t.Kind)
 		entry.Kind = t.Kind
+	}
+	if k.usesViews && request.StartsPartition(cursor) {
+		cursor = request.NewViewCursor(request.CursorPartition(cursor))
 	}
 	req.Body = wire.AppendScan(nil, cursor, uint32(limit), k.prefix())
 	body, err := k.cluster.read(nodeclient.WithReserver(ctx, k), request.CursorPartition(cursor), &req)

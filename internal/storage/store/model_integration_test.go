@@ -35,14 +35,15 @@ type modelEntry struct {
 // Most of its methods are actions that the property test at the end of this file runs in random
 // order.
 type tableModel struct {
-	t     *Table
-	mem   *Memory
-	want  map[string]modelEntry
-	views []*viewModel
-	scan  *scanModel
-	clock int64
-	time  int64  // the log time last passed to SetTime
-	swap  uint64 // version of the last swap, which is the minimum for later writes
+	t        *Table
+	mem      *Memory
+	want     map[string]modelEntry
+	views    []*viewModel
+	keyViews []*keyViewModel
+	scan     *scanModel
+	clock    int64
+	time     int64  // the log time last passed to SetTime
+	swap     uint64 // version of the last swap, which is the minimum for later writes
 }
 
 func (m *tableModel) expired(e Meta) bool { return e.ExpireAt != 0 && e.ExpireAt <= m.time }
@@ -51,6 +52,12 @@ func (m *tableModel) expired(e Meta) bool { return e.ExpireAt != 0 && e.ExpireAt
 type viewModel struct {
 	view *TableView
 	want map[string]modelEntry
+}
+
+// keyViewModel is an open KeyView, together with the expiry times of the keys that it has yet to return.
+type keyViewModel struct {
+	view *KeyView
+	want map[string]int64
 }
 
 // scanModel is a scan in progress. By the time it finishes, it must have seen every key that
@@ -385,6 +392,63 @@ func (m *tableModel) viewNext(t *rapid.T) {
 	}
 }
 
+func (m *tableModel) keyView(t *rapid.T) {
+	if len(m.keyViews) == 3 {
+		m.keyViews[0].view.Close()
+		m.keyViews = m.keyViews[1:]
+	}
+	db := rapid.SampledFrom(modelDatabases).Draw(t, "database")
+	i := &keyViewModel{view: NewKeyViews(db, m.t)[0], want: map[string]int64{}}
+	for key, e := range m.want {
+		if in, _ := database.Split([]byte(key)); in == db && !m.expired(e.Meta) {
+			i.want[key] = e.ExpireAt
+		}
+	}
+	m.keyViews = append(m.keyViews, i)
+}
+
+func (m *tableModel) keyViewNext(t *rapid.T) {
+	if len(m.keyViews) == 0 {
+		return
+	}
+	n := rapid.IntRange(0, len(m.keyViews)-1).Draw(t, "view")
+	if !m.keyViews[n].visit(t, rapid.IntRange(1, 5).Draw(t, "keys")) {
+		m.keyViews = append(m.keyViews[:n], m.keyViews[n+1:]...)
+	}
+}
+
+// visit checks the next n keys. At the end of the view, it closes the view and returns false.
+func (i *keyViewModel) visit(t *rapid.T, n int) (more bool) {
+	more = i.view.Visit(new(Filter), n, func(e *Entry) {
+		if expireAt, ok := i.want[string(e.Key)]; !ok || expireAt != e.ExpireAt {
+			t.Fatalf("the key view returned %q with expiry %d, want one of %v", e.Key, e.ExpireAt, i.want)
+		}
+		delete(i.want, string(e.Key))
+	})
+	if !more {
+		i.view.Close()
+		if len(i.want) > 0 {
+			t.Fatalf("the key view ended without returning %v", i.want)
+		}
+	}
+	return more
+}
+
+// fill adds many keys to one database, so that the others get lists of their hashes (see sparse.go).
+func (m *tableModel) fill(t *rapid.T) {
+	db := rapid.SampledFrom(modelDatabases[:2]).Draw(t, "database")
+	meta := Meta{Version: m.version(t)}
+	for n := range 60 {
+		key := fmt.Appendf(database.Prefix(db), "filler%d", n)
+		if _, exists := m.want[string(key)]; !exists {
+			s, h := m.t.LockKey(key)
+			s.Put(h, key, nil, meta)
+			s.Unlock()
+			m.want[string(key)] = modelEntry{Meta: meta}
+		}
+	}
+}
+
 func (m *tableModel) viewClose(t *rapid.T) {
 	if len(m.views) > 0 && rapid.IntRange(0, 3).Draw(t, "seldom") == 0 {
 		m.views[0].view.Close()
@@ -464,10 +528,15 @@ func TestTable_BehavesLikeAMapWithViewsScansAndExpiry(t *testing.T) {
 			"put": m.put, "put again": m.put, "append": m.append, "write at": m.writeAt, "set meta": m.setMeta, "delete": m.delete, "clear": m.clear, "clear database": m.clearDatabase, "swap": m.swapDatabases,
 			"sweep": m.sweep, "step back": m.stepBack, "scan": m.continueScan, "view": m.view,
 			"view next": m.viewNext, "view on": m.viewNext,
+			"key view": m.keyView, "key view next": m.keyViewNext, "fill": m.fill,
 			"view close": m.viewClose, "purge": m.purge, "sample": m.sample, "": m.checkAll,
 		})
 		for _, i := range m.views {
 			i.view.Close()
+		}
+		for _, i := range m.keyViews {
+			for i.visit(t, 100) {
+			}
 		}
 		m.t.Close()
 		if used := m.mem.Used(); used != 0 || m.mem.Data() != 0 || m.mem.AwaitsPurge() {

@@ -31,6 +31,7 @@ type TableView struct {
 	table  *Table
 	len    int
 	views  []stripeView
+	keys   *KeyView      // nil unless the view belongs to a KeyView
 	queued atomic.Uint64 // mask of the stripes with a non-empty queue
 
 	cancellable, cancelled atomic.Bool           // see AllowCancel
@@ -75,6 +76,7 @@ type entryBuffer struct {
 
 const (
 	savedSize      = 64 << 10
+	keyBufferSize  = 512      // replaces savedSize in a KeyView, whose stripes often have very few keys
 	walkBytes      = 16 << 10 // the walk unlocks after about this many bytes, or after shape.walk ranges
 	savedHeaderLen = 8        // size of an entry's length and ref
 )
@@ -82,10 +84,12 @@ const (
 // NewView opens a view of the table's current contents. It briefly locks all stripes. The caller
 // must ensure that no write is partially applied at that moment, and must close the view when done.
 func (t *Table) NewView() *TableView {
-	t.viewMu.Lock()
-	defer t.viewMu.Unlock()
 	t.LockAll()
 	defer t.UnlockAll()
+	return t.newViewLocked()
+}
+
+func (t *Table) newViewLocked() *TableView {
 	if t.lastView == maxView {
 		t.renumber()
 	}
@@ -156,7 +160,10 @@ func (i *TableView) Next(dst []Entry) []Entry {
 			break
 		}
 		i.freeLastBuffer()
-		if len(i.ready) == 0 && !i.fetch() {
+		for len(i.ready) == 0 {
+			if i.fetch() {
+				continue
+			}
 			if invariants.Enabled && !i.Cancelled() {
 				invariants.Check(i.views == nil || i.returned == i.len, "view has %d entries, but Next returned %d",
 					i.len, i.returned)
@@ -235,7 +242,7 @@ func (i *TableView) freeLastBuffer() {
 	v := i.from
 	v.stripe.Lock()
 	v.unpin(b)
-	if v.spare.p == nil && b.size == savedSize {
+	if v.spare.p == nil && b.size == i.bufferSize() {
 		b.len = 0
 		v.spare = b
 		b = entryBuffer{}
@@ -244,32 +251,32 @@ func (i *TableView) freeLastBuffer() {
 	v.free(b)
 }
 
-// fetch refills ready. It prefers buffers that writers have queued, and otherwise continues the
-// walk. It returns false at the end of the view.
+// fetch refills ready. It prefers buffers that writers have queued, and otherwise takes one step of
+// the walk, which may find nothing. It returns false at the end of the view.
 func (i *TableView) fetch() bool {
-	for len(i.ready) == 0 {
-		n := i.stripeIndex
-		mask := i.queued.Load()
-		if mask != 0 {
-			n = bits.TrailingZeros64(mask)
-		} else if n == len(i.views) {
-			return false
-		}
-		v := &i.views[n]
-		v.stripe.Lock()
-		if mask == 0 {
-			v.walk()
-			if v.pos == v.end {
-				v.detach()
-				i.stripeIndex++
-			}
-		}
-		i.queued.And(^v.bit)
-		i.from = v
-		i.ready = v.queue
-		v.queue = nil
-		v.stripe.Unlock()
+	n := i.stripeIndex
+	mask := i.queued.Load()
+	if mask != 0 {
+		n = bits.TrailingZeros64(mask)
+	} else if n == len(i.views) {
+		return false
 	}
+	v := &i.views[n]
+	v.stripe.Lock()
+	defer v.stripe.Unlock()
+	if mask == 0 {
+		if i.keys == nil || !v.walkSparse() {
+			v.walk()
+		}
+		if v.pos == v.end {
+			v.detach()
+			i.stripeIndex++
+		}
+	}
+	i.queued.And(^v.bit)
+	i.from = v
+	i.ready = v.queue
+	v.queue = nil
 	return true
 }
 
@@ -328,6 +335,9 @@ func (v *stripeView) take(g segment, at segmentPosition, rangeIndex int) (bytes 
 // returns the number of bytes appended.
 func (v *stripeView) put(ref uint32) int {
 	b := v.shard.block(ref)
+	if v.view.keys != nil {
+		return v.putKey(b)
+	}
 	h := b.header()
 	n := h.len()
 	if r := b.roots(); r != (roots{}) {
@@ -375,7 +385,10 @@ func (v *stripeView) extend(n int) []byte {
 			b = entryBuffer{}
 		}
 		if b.p == nil {
-			b.size = max(savedSize, int(pageRound(uint64(n))))
+			b.size = v.view.bufferSize()
+			if n > b.size {
+				b.size = int(pageRound(uint64(n)))
+			}
 			b.p = v.allocate(b.size)
 		}
 		v.queue = append(v.queue, b)
@@ -387,18 +400,33 @@ func (v *stripeView) extend(n int) []byte {
 	return w
 }
 
-// allocate maps the memory for a buffer.
+// bufferSize returns the size of a buffer, unless a single entry needs more.
+func (i *TableView) bufferSize() int {
+	if i.keys != nil {
+		return keyBufferSize
+	}
+	return savedSize
+}
+
+// allocate returns the memory for a buffer. A KeyView is usually too short-lived to be worth a
+// system call, so it uses the Go heap.
 func (v *stripeView) allocate(size int) unsafe.Pointer {
 	v.shard.mem.addSaved(int64(size))
+	if v.view.keys != nil {
+		return unsafe.Pointer(unsafe.SliceData(make([]byte, size)))
+	}
 	return v.stripe.table.src.alloc(uintptr(size))
 }
 
-// free unmaps a buffer.
+// free releases a buffer.
 func (v *stripeView) free(b entryBuffer) {
-	if b.p != nil {
-		v.stripe.table.src.free(b.p, uintptr(b.size))
-		v.shard.mem.addSaved(-int64(b.size))
+	if b.p == nil {
+		return
 	}
+	if v.view.keys == nil {
+		v.stripe.table.src.free(b.p, uintptr(b.size))
+	}
+	v.shard.mem.addSaved(-int64(b.size))
 }
 
 // decode appends the entries in a buffer to dst, except for large collections, which it adds to
@@ -461,7 +489,7 @@ func (b entryBuffer) next(at int) (savedRef, int) {
 
 // unpin releases the overlays and trees that a buffer refers to. The stripe must be locked.
 func (v *stripeView) unpin(b entryBuffer) {
-	if b.p == nil {
+	if b.p == nil || v.view.keys != nil {
 		return
 	}
 	for r, at := b.next(0); at > 0; r, at = b.next(at) {
