@@ -392,8 +392,7 @@ const majorityTimeout = 2 * time.Second
 // awaitUsers starts the user manager and waits until the node has loaded the current users and
 // accepts logins. If that takes too long, it returns nil and the manager keeps trying in the
 // background. The limit is majorityTimeout if the node is not in contact with the leader of the
-// meta group (the Raft group that stores the users and other cluster metadata), and ten times as
-// long if it is.
+// meta group, and ten times as long if it is.
 //
 // awaitUsers returns an error if the node cannot apply its access control settings, in which case
 // it must not serve clients.

@@ -24,10 +24,10 @@
 //
 // # Replication
 //
-// The users are stored in the meta group, the Raft group that holds cluster-wide metadata. They
-// take the form of a single document in ACL file format (document.go) with a revision number. This
-// stored document is the only source of truth. A server parses only the users that differ from the
-// previous revision (stored.go). Every change goes through the same path:
+// The users are stored in the meta group (see package metagroup). They take the form of a single
+// document in ACL file format (document.go) with a revision number. This stored document is the
+// only source of truth. A server parses only the users that differ from the previous revision
+// (stored.go). Every change goes through the same path:
 //
 //	ACL SETUSER, ACL LOAD … (change.go) ─┐  compare-and-swap              each revision
 //	                                     ├─▶ Manager.update ─▶ Store ─▶ Users of each node ─▶ logins, requests

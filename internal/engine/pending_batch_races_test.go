@@ -38,11 +38,11 @@ import (
 // and pause between them. Its send method starts commands on a new connection, with "#" standing
 // for the partition's hash tag.
 //
-// Other tests act as a job (a request that runs on copies of its keys) by using a remote.View,
-// through which a job copies keys from other nodes. A job can reserve keys or whole partitions,
-// which blocks other writes to them for a limited time. A job that lists keys, called a listing,
-// reserves whole partitions. In a LockRequest, Keys is indexed by partition number, and Slow lets
-// the job wait for other reservations and hold its own for reserve.Longest.
+// Other tests act as a job by using a remote.View, through which a job copies keys from other
+// nodes. A job can reserve keys or whole partitions, which blocks other writes to them for a
+// limited time. A job that lists keys, called a listing, reserves whole partitions. In a
+// LockRequest, Keys is indexed by partition number, and Slow lets the job wait for other
+// reservations and hold its own for reserve.Longest.
 
 // Each table is guarded by several mutexes, called lock stripes. In this test, a cross-partition
 // transaction is prepared, and could thus be acknowledged, while a read is blocked on a stripe. The

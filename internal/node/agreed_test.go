@@ -27,9 +27,9 @@ import (
 // to node i, and start(i) restarts it with the options in opts[i]. awaitConverged(n) waits until
 // the cluster has settled with n replicas per partition.
 //
-// The agreed version is stored in the meta group, the Raft group that holds the cluster's state,
-// and n.meta.View() is a node's copy of that state. A background controller raises the version.
-// This release supports the versions from clusterversion.Oldest to clusterversion.Newest.
+// The agreed version is stored in the meta group, and n.meta.View() is a node's copy of that state.
+// A background controller raises the version. This release supports the versions from
+// clusterversion.Oldest to clusterversion.Newest.
 
 // nextVersion simulates the peer protocol of a later release.
 const nextVersion = clusterversion.Newest + 1

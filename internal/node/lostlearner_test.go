@@ -18,9 +18,9 @@ import (
 // ignores, so it can never catch up. The cluster must time out the learner and assign a new ID.
 //
 // A group's placement lists the replicas that it should have (Target) and those that it has
-// (Actual). Placements are stored in the meta group, the Raft group that stores the cluster's
-// configuration. The test runs three in-process nodes with simulated time (bubble), and
-// awaitConverged(3) waits until every partition has settled on three replicas.
+// (Actual). Placements are stored in the meta group. The test runs three in-process nodes with
+// simulated time (bubble), and awaitConverged(3) waits until every partition has settled on three
+// replicas.
 func TestLearner_IsReplacedIfItsNodeHasDroppedItsID(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -24,8 +24,7 @@ import (
 //
 // The founder is the node that created the cluster. It began as the only voter of every Raft group,
 // so if it lost the records of later membership changes, it could elect itself and serve stale
-// data. The groups are the partitions and the meta group, the Raft group that stores the cluster's
-// configuration.
+// data. The groups are the partitions and the meta group.
 //
 // open(t, smallOptions(disk, policy)) starts a standalone node with four partitions, small log
 // segments and the given fsync policy. startPeers(t, n, policy) starts n in-process nodes with

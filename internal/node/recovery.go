@@ -21,8 +21,7 @@ import (
 // snapshots and then replaying the log. Node.load calls its steps in order. A recovery exists only
 // during startup.
 //
-// All groups share one log. Group 0 is the meta group, which stores the cluster's state, and group
-// i+1 is partition i.
+// All groups share one log. Group 0 is the meta group, and group i+1 is partition i.
 type recovery struct {
 	*Node
 	partitions []*partition.Partition // all of the node's partitions

@@ -12,8 +12,7 @@ import (
 )
 
 // This file contains the last steps of startup recovery, which turn the Raft groups whose logs have
-// been replayed into running replicas. Group 0 is the meta group, which stores the cluster's state,
-// and group i+1 is partition i.
+// been replayed into running replicas. Group 0 is the meta group, and group i+1 is partition i.
 //
 // At this point, each partition has one of four statuses. It is a Raft replica, which must be
 // started; absent, if this node has no replica of it; standalone, if it does not use Raft; or

@@ -15,8 +15,7 @@ import (
 // because Reset is called before the later replica's first record is applied.
 
 // finishRecovery finishes the recovery of each Raft group, and returns an error that lists all the
-// groups with missing entries. groups[0] is the meta group, which stores the cluster's state, and
-// the rest are the partitions.
+// groups with missing entries. groups[0] is the meta group, and the rest are the partitions.
 //
 // If the meta group is complete, the error for each incomplete partition is passed to quarantine
 // and replaced by its result. quarantine returns nil if it has set the replica aside for other

@@ -17,9 +17,8 @@ import (
 
 // This file tests the consistency checks that follow log replay, using hand-built log records
 // instead of a running node. All of a node's Raft groups share one log. Group 0 is the meta group,
-// the Raft group that stores the cluster's configuration, and group 1 is partition 0. A replica
-// leaves evidence on disk in the form of a hard state record (its ID, term and vote), so a missing
-// record can reveal that part of the log was lost.
+// and group 1 is partition 0. A replica leaves evidence on disk in the form of a hard state record
+// (its ID, term and vote), so a missing record can reveal that part of the log was lost.
 
 var recoveredID = ring.NodeID{7}
 

@@ -31,10 +31,10 @@ import (
 // memory limits and backups during that process.
 //
 // Slots are hash slots, as in Redis Cluster. The child takes the upper part of the parent's range,
-// starting at the slot At. A split is first reserved in the meta group, the Raft group that stores
-// the cluster's configuration, which assigns the child's number. It takes effect when the parent
-// applies a split entry from its own log. c.split(parent, child) submits that entry directly, and
-// awaitSplit waits until every node runs the child and has deleted the moved keys from the parent.
+// starting at the slot At. A split is first reserved in the meta group, which assigns the child's
+// number. It takes effect when the parent applies a split entry from its own log. c.split(parent,
+// child) submits that entry directly, and awaitSplit waits until every node runs the child and has
+// deleted the moved keys from the parent.
 //
 // startPeers(t, n, policy) starts n in-process nodes with in-memory disks and the given fsync
 // policy, and awaitConverged(r) waits until the cluster has settled with r replicas per partition.

@@ -28,9 +28,8 @@ import (
 // 4095 at 2048 leaves 0 to 2047 in the parent. Partitions are numbered consecutively, so Into is
 // always the current number of partitions.
 //
-// Normally the meta group, the Raft group that stores the cluster's configuration, first reserves
-// the new number, and the parent's leader then appends a split entry to its log. Most tests here
-// submit that entry directly.
+// Normally the meta group first reserves the new number, and the parent's leader then appends a
+// split entry to its log. Most tests here submit that entry directly.
 //
 // startPeers(t, n, policy) starts n in-process nodes with in-memory disks and the given fsync
 // policy, and awaitConverged(r) waits until the cluster has settled with r replicas per partition.

@@ -32,8 +32,7 @@ import (
 // data. In each round, the leader appends a checksum marker to the log, every replica hashes its
 // table at that marker, and the results are stored in the meta group.
 //
-// The meta group is the Raft group that stores the cluster's configuration. All replicas hash at
-// the same log index, so a different hash means different data.
+// All replicas hash at the same log index, so a different hash means different data.
 //
 // startPeers(t, n, policy) starts n in-process nodes with in-memory disks and the given fsync
 // policy, and awaitConverged(r) waits until the cluster has settled with r replicas per partition.

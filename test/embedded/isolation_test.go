@@ -278,9 +278,8 @@ func TestReady_OtherServersStayReadyWhenOneIsUnreachable(t *testing.T) {
 	})
 }
 
-// The meta group is the Raft group that replicates the cluster's metadata. When it loses its
-// majority, a running node stays ready as long as it can serve a partition. A node that restarts in
-// that state must not become ready.
+// When it loses its majority, a running node stays ready as long as it can serve a partition. A
+// node that restarts in that state must not become ready.
 func TestReady_OneWorkingPartitionIsEnoughWithoutTheMetaGroup(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.adjust = func(_ int, c *vegadb.Config) { c.Replicas = 1 }

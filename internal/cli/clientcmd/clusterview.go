@@ -90,8 +90,7 @@ func (v *view) summaryText(s layout, h status.Health) string {
 	return out.String()
 }
 
-// metaGroupText describes the leader and voters of the meta group, the Raft group that stores the
-// cluster's metadata.
+// metaGroupText describes the leader and voters of the meta group.
 func (v *view) metaGroupText() string {
 	meta := &v.Status.Meta
 	voters := make([]string, len(meta.Voters))

@@ -4,8 +4,7 @@
 // and vote, and FINISH delivers the outcome. If a coordinator fails, its successor sends FENCE to
 // collect the votes again, so that it can finish the interrupted transactions.
 //
-// Jobs use it to access keys stored on other nodes. A job is a script or transaction that is
-// executed optimistically, before its log entry is created.
+// Jobs use it to access keys stored on other nodes. Package optimistic explains jobs.
 //
 // A caller starts a request and then waits for the reply:
 //

@@ -9,8 +9,7 @@ import (
 )
 
 // These tests cover the JSON encodings of State, the cluster metadata that every node replicates,
-// and of the commands that change it. State.Encode produces the snapshots of the meta group, the
-// Raft group that stores this metadata.
+// and of the commands that change it. State.Encode produces the snapshots of the meta group.
 //
 // The helpers are in harness_test.go. A machine applies commands to a State without Raft, and
 // boot(partitions, replicas) creates one whose only member is node 0. must applies a command that

@@ -14,7 +14,7 @@ import (
 // partitions, replicas) returns one with a single node. run(n) simulates n seconds, and
 // runToConvergence runs until no replica needs to move. must applies a command that has to succeed,
 // and mustReject one that has to fail with the given code. In s.groups, element 0 is the meta
-// group, which stores the cluster's metadata, and the rest are partitions.
+// group, and the rest are partitions.
 
 func (s *sim) wantMinReplicas(when string, want int) {
 	s.t.Helper()

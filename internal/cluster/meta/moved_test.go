@@ -8,8 +8,7 @@ import (
 
 // A run is one lifetime of a node's process, and is identified by NodeInfo.Boot. A restarted node
 // announces its new run with UpdateMember, but may not change its address while its previous run is
-// still marked as up. Only the leader of the meta group, the Raft group that stores the membership,
-// marks nodes as down.
+// still marked as up. Only the leader of the meta group marks nodes as down.
 //
 // In this test that leader itself restarts at a new address, before anyone notices that it was
 // gone. It must mark its own previous run as down, or its update would be rejected forever.

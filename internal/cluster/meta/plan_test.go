@@ -11,8 +11,8 @@ import (
 
 // These tests run the controller, Plan, against simulated Raft groups (see sim_test.go). Plan sets
 // each group's Target, the replicas that it should have, with the preferred leader first. The group
-// moves toward it and reports its Actual replicas. Group 0 is the meta group, which stores the
-// cluster's metadata, and group p+1 is partition p.
+// moves toward it and reports its Actual replicas. Group 0 is the meta group, and group p+1 is
+// partition p.
 //
 // A test builds a balanced cluster with grow or growInOneZone, whose last three arguments are the
 // numbers of nodes, partitions and replicas. It injects an event, such as a join (joinNext), a

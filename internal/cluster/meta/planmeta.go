@@ -7,8 +7,7 @@ import (
 )
 
 // This file contains the part of the controller (see Plan) that chooses the voters of the meta
-// group, the Raft group that stores the cluster's configuration. Every node has a replica of that
-// group, but only a few of them vote.
+// group. Every node has a replica of that group, but only a few of them vote.
 //
 // The controller only edits the group's Target, the configuration that it should have. The group's
 // leader carries out the change and reports the result as Actual. A node is alive if the leader has

@@ -27,8 +27,7 @@ import (
 // If a majority of the voters are corrupt or unavailable, the group has no leader and no replica is
 // removed.
 func (d *driver) corruptReplica() (id uint64) {
-	// The rule applies only to partitions, and not to the meta group, which stores the cluster's
-	// metadata.
+	// The rule applies only to partitions, and not to the meta group.
 	if d.v.Corrupt == nil || d.st.Group == metaGroup {
 		return 0
 	}

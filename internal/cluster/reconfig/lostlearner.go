@@ -10,7 +10,7 @@ import (
 // A replica moves to a new node by joining its Raft group as a learner, which receives the log but
 // does not vote until it has caught up. This file lets the group's leader detect a learner that
 // will never catch up and would therefore stall the move forever. The moves are planned by the meta
-// group, the Raft group that stores the cluster's metadata.
+// group.
 
 // defaultLearnerTimeout is the default for Mover.LearnerTimeout. It is usually long enough for a
 // restarted node to load its data. Removing a learner too early means that its data has to be sent

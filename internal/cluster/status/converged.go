@@ -56,8 +56,8 @@ func preferredLeader(p *wire.PartitionStatus, held map[string]bool) string {
 // a replica to another node) or split (of a partition in two) is running or planned, and every
 // partition has all of its voters on active nodes, which are neither down, draining nor removed.
 //
-// It also requires a leader in the meta group, the Raft group that stores the membership and
-// replica placement, and that no node reports a problem with its user accounts.
+// It also requires a leader in the meta group, and that no node reports a problem with its user
+// accounts.
 func ReplicasPlaced(st *wire.ClusterStatus) error {
 	if st.Meta.Leader == "" {
 		return errors.New("the meta group has no leader")

@@ -92,8 +92,7 @@ func (h *Health) note(format string, args ...any) {
 }
 
 // Evaluate determines the health of a cluster from its status. It examines the nodes, the
-// partitions of the key space (each of which is a Raft group), and the meta group, the Raft group
-// that stores the membership and settings.
+// partitions of the key space (each of which is a Raft group), and the meta group.
 //
 // Each check method adds findings or notes, and the note methods add only notes.
 func Evaluate(st *wire.ClusterStatus) Health {

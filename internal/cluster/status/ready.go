@@ -9,7 +9,7 @@ import (
 
 // This file implements the readiness check that an orchestrator, such as Kubernetes, uses to pace a
 // rolling restart. It examines every partition, each of which is a Raft group, as well as the meta
-// group, the Raft group that stores the cluster's membership.
+// group.
 //
 // In a partition's status, Voters lists the nodes that vote now, and Target lists the nodes that
 // should host a replica. A move transfers a replica to another node in order to bring the two into

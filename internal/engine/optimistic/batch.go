@@ -16,9 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// This file contains the main loop of the optimistic strategy. A job is a request, such as a
-// script, whose writes are known only after it has run. Jobs that are likely to share keys wait in
-// the same queue, called a lane, and are taken from it in batches.
+// This file contains the main loop of the optimistic strategy. Jobs that are likely to share keys
+// wait in the same queue, called a lane, and are taken from it in batches.
 //
 // A batch of jobs runs on private copies of the keys. Its writes are then committed together with a
 // version check for every key that it used. If a check fails because another client changed the key

@@ -10,12 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// This file gives extra time and memory to bulk jobs. A job is a script or transaction that runs on
-// private copies of its keys, and a bulk job is one that processes a lot of stored data, such as a
-// script that requeues 200,000 failed tasks of a work queue. Often no other request can shrink that
-// data, so a fixed time limit would block the queue forever. Instead, a job's time allowance grows
-// with the amount of data that it processes. For example, 20 MB of data earns 20 seconds, up to the
-// bulk-timeout setting. See docs/design/scripts.md.
+// This file gives extra time and memory to bulk jobs. A bulk job is a job that processes a lot of
+// stored data, such as a script that requeues 200,000 failed tasks of a work queue. Often no other
+// request can shrink that data, so a fixed time limit would block the queue forever. Instead, a
+// job's time allowance grows with the amount of data that it processes. For example, 20 MB of data
+// earns 20 seconds, up to the bulk-timeout setting. See docs/design/scripts.md.
 //
 // Jobs wait in queues called lanes, and run in batches (jobBatch). A slow job leaves its lane and
 // continues alone in its batch, as b.taken[0]. Only such a job can become a bulk job.

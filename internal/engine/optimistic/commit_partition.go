@@ -13,11 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A partitionCommitter commits jobs that use a single partition of a cluster. A job is a script or
-// transaction that runs on private copies of its keys. Jobs wait in a queue called a lane, and run
-// in batches. Each batch is proposed to the partition's Raft group as one entry, which checks that
-// the keys still have the versions that were copied and then applies the writes. If a check fails
-// (a conflict), the batch makes another attempt.
+// A partitionCommitter commits jobs that use a single partition of a cluster. Jobs wait in a queue
+// called a lane, and run in batches. Each batch is proposed to the partition's Raft group as one
+// entry, which checks that the keys still have the versions that were copied and then applies the
+// writes. If a check fails (a conflict), the batch makes another attempt.
 //
 // jobBatch.runAttempts drives each attempt by calling beginAttempt, then beginJob and endJob around
 // each job, then commit, and after a conflict resolveConflict. The embedded batch holds the jobs

@@ -6,11 +6,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// A standaloneCommitter commits jobs (scripts and transactions that have run on private copies of
-// their keys) on a standalone node. It writes one log entry for each partition (shard of the
-// keyspace) that the jobs used, and the node applies these entries immediately and atomically. If
-// another client has changed one of the keys, the commit fails with a conflict and the jobs run
-// again.
+// A standaloneCommitter commits jobs on a standalone node. It writes one log entry for each
+// partition (shard of the keyspace) that the jobs used, and the node applies these entries
+// immediately and atomically. If another client has changed one of the keys, the commit fails with
+// a conflict and the jobs run again.
 //
 // Jobs run and commit in batches. For each attempt, jobBatch.runAttempts calls beginJob and endJob
 // around every job, then commit, and after a conflict resolveConflict. The embedded batch holds the

@@ -9,10 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file tracks idle times (OBJECT IDLETIME) for jobs, which are scripts and transactions that
-// run on private copies of their keys. A copy has no idle time of its own, and copying a key does
-// not reset the original's idle time. Instead, just before it commits, a batch of jobs touches
-// (resets the idle time of) the originals of the keys that its commands accessed.
+// This file tracks idle times (OBJECT IDLETIME) for jobs. A copy has no idle time of its own, and
+// copying a key does not reset the original's idle time. Instead, just before it commits, a batch
+// of jobs touches (resets the idle time of) the originals of the keys that its commands accessed.
 //
 // There is one exception: if a job has observed a key's nonzero idle time, the key is touched only
 // after the commit. For example, a script may detect a dead worker by the idle time of its list,

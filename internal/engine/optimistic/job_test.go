@@ -9,10 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A job is a script or transaction in progress. A client that loses its connection sends the
-// request again, so one request may have several attempts. A reply is definitive if it is valid for
-// all of them. For a write, that requires the reply to be stored in the log, where a retry finds
-// it, unless the job succeeded without needing a log entry.
+// A client that loses its connection sends the request again, so one request may have several
+// attempts. A reply is definitive if it is valid for all of them. For a write, that requires the
+// reply to be stored in the log, where a retry finds it, unless the job succeeded without needing a
+// log entry.
 //
 // Each case applies a sequence of events to a job, and then checks whether its reply is definitive
 // and which of these outcomes it has:

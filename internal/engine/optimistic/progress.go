@@ -6,10 +6,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-// This file decides how long a job (a script or transaction) that lists keys may keep other writes
-// waiting. Such a job reserves whole partitions, and normally loses them within reserve.Brief once
-// a write arrives. That is too short to list a large cache, so a job whose user may write every
-// key renews its reservation, and writers wait as they do in Redis.
+// This file decides how long a job that lists keys may keep other writes waiting. Such a job
+// reserves whole partitions, and normally loses them within reserve.Brief once a write arrives.
+// That is too short to list a large cache, so a job whose user may write every key renews its
+// reservation, and writers wait as they do in Redis.
 //
 // The reservation ends when either of two limits is reached:
 //

@@ -14,11 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A clusterSource supplies the keys for a job (a script or transaction) that spans the partitions
-// of a cluster. It copies each key from this node's replica if that is recent enough, and from the
-// partition's leader otherwise. A large value is not transferred. It is represented by a
-// placeholder, and commands that use it are executed by its leader. The embedded remote.View sends
-// the requests to other nodes.
+// A clusterSource supplies the keys for a job that spans the partitions of a cluster. It copies
+// each key from this node's replica if that is recent enough, and from the partition's leader
+// otherwise. A large value is not transferred. It is represented by a placeholder, and commands
+// that use it are executed by its leader. The embedded remote.View sends the requests to other
+// nodes.
 //
 // If a partition stalls or a key changes while the job is running, the job is postponed: its
 // attempt is discarded, and it is queued to run again.

@@ -10,10 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// localSource supplies a job (a script or transaction) with private copies of keys from this node's
-// tables. It implements the methods that standaloneSource and partitionSource have in common. The
-// embedded jobBatch is the group of jobs that run and commit together, and ws is the workspace that
-// executes their commands.
+// localSource supplies a job with private copies of keys from this node's tables. It implements the
+// methods that standaloneSource and partitionSource have in common. The embedded jobBatch is the
+// group of jobs that run and commit together, and ws is the workspace that executes their commands.
 //
 // Most of these methods serve commands that list keys, such as KEYS, SCAN and DBSIZE. A job
 // normally detects concurrent writes by checking at commit time that the keys that it copied are

@@ -12,10 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A partitionSource supplies a job (a script or transaction) with copies of keys from a single
-// partition of a cluster, which this node must lead. A job that needs a second partition fails with
-// request.ErrNeedsCoordinator. Its sender then retries it on the coordinator, the node that runs
-// cross-partition jobs, where it uses a clusterSource.
+// A partitionSource supplies a job with copies of keys from a single partition of a cluster, which
+// this node must lead. A job that needs a second partition fails with request.ErrNeedsCoordinator.
+// Its sender then retries it on the coordinator, the node that runs cross-partition jobs, where it
+// uses a clusterSource.
 //
 // Jobs wait in a queue called a lane and commit in batches. A batch is in flight from when it is
 // proposed until it is applied, and later jobs must already see its writes (see pipeline.go).

@@ -7,10 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A standaloneSource supplies a job (a script or transaction) with private copies of keys from the
-// tables of a standalone node. Unlike in a cluster, the job can use keys from all partitions. Most
-// of the source interface is implemented by localSource. This file adds the handling of large
-// collections that a command such as RENAME or SUNIONSTORE writes across partitions.
+// A standaloneSource supplies a job with private copies of keys from the tables of a standalone
+// node. Unlike in a cluster, the job can use keys from all partitions. Most of the source interface
+// is implemented by localSource. This file adds the handling of large collections that a command
+// such as RENAME or SUNIONSTORE writes across partitions.
 type standaloneSource struct{ localSource }
 
 // overMemoryLimit implements source.

@@ -11,11 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// SHORTCUT: This file is a fast path for read-only jobs (scripts and transactions) that span
-// partitions. Cross-partition jobs normally queue on a single node, the coordinator, and a
-// read-only job could do so too, with the same result. With the TwoStep scope, it runs on the node
-// that received it instead, so it puts no load on the coordinator, does not wait for the
-// coordinator's commits, and does not block writers.
+// SHORTCUT: This file is a fast path for read-only jobs that span partitions. Cross-partition jobs
+// normally queue on a single node, the coordinator, and a read-only job could do so too, with the
+// same result. With the TwoStep scope, it runs on the node that received it instead, so it puts no
+// load on the coordinator, does not wait for the coordinator's commits, and does not block writers.
 //
 // In the first step, the job runs on copies of the keys. In the second step, it confirms that the
 // keys still have the versions that were copied. For example, a job copies a at version 5 from one

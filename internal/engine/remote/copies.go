@@ -9,10 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A job (a script or transaction) works on private copies of its keys, but copying a large value
-// from another node would be expensive. If this node has no replica of such a value, the job's
-// table of copies holds an empty string as a placeholder, and commands that use the key are sent to
-// its leader (execute.go).
+// A job works on private copies of its keys, but copying a large value from another node would be
+// expensive. If this node has no replica of such a value, the job's table of copies holds an empty
+// string as a placeholder, and commands that use the key are sent to its leader (execute.go).
 //
 // Once these round trips have cost as much as a transfer would, the value is fetched and replaces
 // the placeholder. It is also fetched if the leader cannot execute a command, which is the case if

@@ -1,7 +1,6 @@
-// Package remote lets a job (a script or transaction that is executed optimistically) access keys
-// in partitions that are led by other nodes. It implements both sides of the protocol: a View sends
-// requests on behalf of one attempt to run a batch of jobs, and the Service on each partition's
-// leader handles them.
+// Package remote lets a job (see package optimistic) access keys in partitions that are led by
+// other nodes. It implements both sides of the protocol: a View sends requests on behalf of one
+// attempt to run a batch of jobs, and the Service on each partition's leader handles them.
 //
 //	view.Begin()
 //	rejected := view.Reserve(request)    // only after conflicts

@@ -16,9 +16,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// SHORTCUT: This file lets a job (a script or transaction) use a large value on another node
-// without transferring it. The general path fetches the value from its leader and runs the command
-// locally, with the same result.
+// SHORTCUT: This file lets a job use a large value on another node without transferring it. The
+// general path fetches the value from its leader and runs the command locally, with the same
+// result.
 //
 // Here, the value stays on its leader and the commands are sent to it, so that an RPUSH to a list
 // of a million elements costs only one round trip. The leader executes each command on temporary

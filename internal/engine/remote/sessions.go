@@ -12,9 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file implements two queries that a job (a script or transaction) sends to other partitions.
-// In each, a View method sends the request on the job's behalf, and a Service method handles it on
-// the partition's leader.
+// This file implements two queries that a job sends to other partitions. In each, a View method
+// sends the request on the job's behalf, and a Service method handles it on the partition's leader.
 //
 // LookUp checks whether the job has already been executed. A client sends the same idempotency key
 // (command.Session, a session ID and a sequence number) with every retry, and the partition stores

@@ -10,11 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file keeps one unresponsive partition from holding up unrelated jobs (scripts and
-// transactions). A partition that does not reply in time is marked as stalled. The jobs that need
-// it are set aside with a Delay, and no more requests are sent to it, except for a single
-// background probe. When the probe gets a reply or times out, the Delay ends and the jobs either
-// run again or fail.
+// This file keeps one unresponsive partition from holding up unrelated jobs. A partition that does
+// not reply in time is marked as stalled. The jobs that need it are set aside with a Delay, and no
+// more requests are sent to it, except for a single background probe. When the probe gets a reply
+// or times out, the Delay ends and the jobs either run again or fail.
 
 // MaxDelay is how long jobs wait for a stalled partition. After that they fail, and their clients
 // retry.

@@ -64,10 +64,9 @@ func (c *Client) exchange() *exchange.Exchange { return c.data.Node.Transactions
 // out which partition is stalled.
 var ErrStalled = errors.New("a partition is not responding")
 
-// A View gives jobs (scripts and transactions) access to all partitions of the cluster, for one
-// attempt to run and commit them. It reads from local replicas where it can and contacts the
-// leaders otherwise. What it reads may be stale, so the attempt must end with Commit or Confirm,
-// which validate every key.
+// A View gives jobs access to all partitions of the cluster, for one attempt to run and commit
+// them. It reads from local replicas where it can and contacts the leaders otherwise. What it reads
+// may be stale, so the attempt must end with Commit or Confirm, which validate every key.
 //
 // A partition that does not reply within a short timeout is marked as stalled, and further requests
 // to it fail immediately with ErrStalled (see stalls.go).

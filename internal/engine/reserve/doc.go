@@ -1,4 +1,4 @@
-// Package reserve lets an optimistically executed job (a script or transaction) temporarily block
+// Package reserve lets an optimistically executed job (see package optimistic) temporarily block
 // other writes to its keys or to whole partitions. This guarantees that every job eventually
 // completes, no matter how often other clients write to its keys.
 //

@@ -29,9 +29,9 @@ var ErrTooLong = resp.Errf(
 		"and its user may write every key",
 	Longest, Brief)
 
-// Table holds the reservations on one node. A job (a script or transaction) runs without locks, and
-// must start over if another write changes its keys before it commits. A job that keeps failing in
-// this way reserves its keys, and writers then wait until the reservation is released or expires.
+// Table holds the reservations on one node. A job runs without locks, and must start over if
+// another write changes its keys before it commits. A job that keeps failing in this way reserves
+// its keys, and writers then wait until the reservation is released or expires.
 //
 // A Table is safe for concurrent use.
 type Table struct {

@@ -12,9 +12,9 @@ import (
 )
 
 // Partitions is a reservation that blocks all other writes to one partition in a cluster, or to all
-// partitions on a standalone node. A job (a script or transaction) needs one to list keys, or if it
-// keeps conflicting even with its keys reserved. Because it delays unrelated writes, it expires
-// within Brief once a write is waiting, and after Longest in any case. Renew postpones both limits.
+// partitions on a standalone node. A job needs one to list keys, or if it keeps conflicting even
+// with its keys reserved. Because it delays unrelated writes, it expires within Brief once a write
+// is waiting, and after Longest in any case. Renew postpones both limits.
 type Partitions struct {
 	*partition.WriteLock
 	Partition *partition.Partition // nil on a standalone node

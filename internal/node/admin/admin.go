@@ -21,9 +21,8 @@ import (
 )
 
 // Executor executes administrative requests, such as draining a node or changing a cluster setting.
-// It translates most of them into a command for the meta group, the Raft group that stores the
-// cluster's configuration, and replies once that command is committed. An Executor is safe for
-// concurrent use.
+// It translates most of them into a command for the meta group, and replies once that command is
+// committed. An Executor is safe for concurrent use.
 type Executor struct {
 	Meta     *metagroup.Replica
 	Versions *catalog.Versions

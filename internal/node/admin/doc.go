@@ -5,9 +5,8 @@
 //	reply, err := executor.Execute(ctx, []byte(`{"op":"pause"}`))
 //
 // Any node can execute any request. Most requests are translated into a single command for the meta
-// group, the Raft group that stores the cluster's configuration, and return once that command is
-// committed. The effects follow asynchronously. For example, moving the replicas off a drained node
-// can take minutes.
+// group (see package metagroup), and return once that command is committed. The effects follow
+// asynchronously. For example, moving the replicas off a drained node can take minutes.
 //
 // The caller is responsible for checking the user's permissions and for writing the audit log.
 //

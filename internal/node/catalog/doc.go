@@ -1,7 +1,7 @@
 // Package catalog manages the cluster-wide state other than keys and membership: function
 // libraries, loaded scripts, users, the number of databases, and the offset between log indexes and
-// key versions. This state is stored in the meta group, the Raft group that holds the cluster's
-// configuration. Each node reads it from its own replica, which may lag behind the leader.
+// key versions. This state is stored in the meta group (see package metagroup). Each node reads it
+// from its own replica, which may lag behind the leader.
 //
 // Because of that lag, a change takes two steps. First, the meta group commits the change. For
 // libraries and users, this is a compare-and-swap on the revision that the client has seen. Then

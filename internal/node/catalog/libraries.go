@@ -23,8 +23,7 @@ import (
 var ErrLibrariesChanged = errors.New("the function libraries were changed concurrently")
 
 // Libraries stores the function libraries that clients load with FUNCTION LOAD. They are part of
-// the state of the meta group, the Raft group that holds the cluster's configuration, so they are
-// replicated to every node.
+// the state of the meta group, so they are replicated to every node.
 //
 // Updates are optimistic: the caller reads the libraries with Get, computes a new list and passes
 // both to Set, which fails if the libraries have changed in between. Libraries is safe for

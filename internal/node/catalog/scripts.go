@@ -10,8 +10,8 @@ import (
 )
 
 // Scripts stores the scripts that clients load with SCRIPT LOAD. It keeps them in the meta group,
-// the Raft group that holds the cluster's configuration, so that EVALSHA finds them on every node.
-// It implements nodeapi.Scripts; see that interface for the contract of each method.
+// so that EVALSHA finds them on every node. It implements nodeapi.Scripts; see that interface for
+// the contract of each method.
 type Scripts struct {
 	Meta *metagroup.Replica
 	// Network is nil if the node has no meta group. No scripts are stored in that case.

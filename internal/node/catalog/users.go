@@ -22,9 +22,9 @@ type Catalog struct {
 	Versions  *Versions
 }
 
-// Users stores the cluster's users in the meta group, the Raft group that holds the cluster's
-// configuration. It implements auth.Store; see that interface for the contract of each method. This
-// package treats the users as an opaque text document with a revision number.
+// Users stores the cluster's users in the meta group. It implements auth.Store; see that interface
+// for the contract of each method. This package treats the users as an opaque text document with a
+// revision number.
 type Users struct {
 	peers.Local
 	Rand io.Reader

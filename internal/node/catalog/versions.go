@@ -25,8 +25,7 @@ var errVersionOffset = wire.NewError(wire.InvalidArgument, "the version offset w
 // indexes start over. Without an offset, entry 500 could give that version to a different value,
 // and the client's stale conditional write would succeed.
 //
-// The offset is stored in the meta group, the Raft group that stores the cluster's configuration.
-// Versions is safe for concurrent use.
+// The offset is stored in the meta group. Versions is safe for concurrent use.
 type Versions struct {
 	Meta *metagroup.Replica
 	// Network is nil if the node has no meta group. The offset is then stored only in memory.

@@ -26,9 +26,9 @@ import (
 // disk, corrupt it, and recover from it as a starting node would.
 //
 // A directory stores several groups, each with its own sequence of log indexes. Group 0 is the meta
-// group, which holds the cluster's configuration, and every partition is one further group. The
-// groups have separate snapshots but share one write-ahead log. A group's low watermark is the
-// index up to which its log may have been truncated, so recovery must reach at least that index.
+// group, and every partition is one further group. The groups have separate snapshots but share one
+// write-ahead log. A group's low watermark is the index up to which its log may have been
+// truncated, so recovery must reach at least that index.
 
 var testDir = filepath.FromSlash("/srv/vega")
 

@@ -1,9 +1,8 @@
 // Package members manages a node's membership in its cluster. It finds and joins the cluster,
 // admits other nodes, keeps the node's addresses up to date, and describes the cluster to clients.
 //
-// The list of members is stored by the meta group, the Raft group that holds the cluster's
-// configuration (see package metagroup). A seed is one of the peer addresses given with --join. The
-// main types are:
+// The list of members is stored by the meta group (see package metagroup). A seed is one of the
+// peer addresses given with --join. The main types are:
 //   - [Search] runs before a new node creates its data directory. It queries the seeds to find the
 //     cluster to join, or determines that this node must create the cluster (bootstrap.go).
 //   - [Member] joins the cluster (join.go), admits other nodes (admit.go), and handles address

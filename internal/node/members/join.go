@@ -17,8 +17,8 @@ import (
 
 // This file contains the new node's side of joining a cluster (admit.go has the other side). The
 // node sends a join request to its seeds, the addresses given with --join. The reply assigns it a
-// replica of the meta group, the Raft group that stores the cluster's configuration. The node
-// starts that replica, and has joined once the group's leader has sent it the cluster's state.
+// replica of the meta group. The node starts that replica, and has joined once the group's leader
+// has sent it the cluster's state.
 
 // joinReply is the reply to peers.CallJoin.
 type joinReply struct {

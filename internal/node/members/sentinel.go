@@ -30,8 +30,8 @@ const (
 
 // Sentinel implements nodeapi.Sentinel by choosing the node that Redis Sentinel clients treat as
 // their master. Some clients retry their writes whenever the master changes, so the choice needs to
-// be stable. It is stored in the meta group, the Raft group that holds the cluster's configuration,
-// and is kept for as long as that node is serving. See docs/design/protocol.md.
+// be stable. It is stored in the meta group, and is kept for as long as that node is serving. See
+// docs/design/protocol.md.
 //
 // The master changes in three ways: Run replaces a master that has stopped serving, Failover
 // switches on request, and Resign hands over before a graceful shutdown.

@@ -8,9 +8,9 @@ import (
 )
 
 // RaiseVersion returns the command that raises the cluster version, or nil if the version cannot be
-// raised now. The caller proposes it to the meta group, the Raft group that stores the cluster's
-// configuration. The cluster version determines which formats and features the nodes may use, and
-// can be raised only once every member supports the new one.
+// raised now. The caller proposes it to the meta group. The cluster version determines which
+// formats and features the nodes may use, and can be raised only once every member supports the new
+// one.
 //
 // When several nodes create a cluster together, some of them may run an older release and would be
 // unable to join once the version is raised. For the first minute after startup (joinTimeout), the

@@ -16,8 +16,8 @@ import (
 // as the name "db2" from then on. An ID that is part of a file name must be left alone.
 func TestLogger_NamesANodeEvenAfterItsRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		// r is the only replica of a meta group, the Raft group that stores the cluster's members.
-		// Its Logger method wraps a logger so that node IDs are printed as names.
+		// r is the only replica of a meta group. Its Logger method wraps a logger so that node IDs
+		// are printed as names.
 		r, _ := startReplica(t)
 		id := ring.NodeID{2}
 		var out strings.Builder

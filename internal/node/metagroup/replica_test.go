@@ -19,11 +19,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// This file tests a replica of the meta group, the Raft group that stores the cluster's
-// configuration. The group has a single voter and an in-memory log. Commit proposes a command and
-// waits until it is applied, and View returns an immutable copy of the resulting state. Most tests
-// use meta.Pause and meta.Resume as their commands, because the effect is easy to observe in
-// View().Paused.
+// This file tests a replica of the meta group. The group has a single voter and an in-memory log.
+// Commit proposes a command and waits until it is applied, and View returns an immutable copy of
+// the resulting state. Most tests use meta.Pause and meta.Resume as their commands, because the
+// effect is easy to observe in View().Paused.
 
 // initialState returns the state of a new cluster (ID 9) with a single member (ID 1), one partition
 // and a replication factor of 3.

@@ -13,10 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Propose submits op to the meta group, the Raft group that stores the cluster's configuration. It
-// waits until this node has applied op, and returns the result. A command that the state machine
-// rejects is reported in the result's Code, not as an error. If Propose returns an error, op may
-// still take effect.
+// Propose submits op to the meta group. It waits until this node has applied op, and returns the
+// result. A command that the state machine rejects is reported in the result's Code, not as an
+// error. If Propose returns an error, op may still take effect.
 func (r *Replica) Propose(ctx context.Context, op meta.Op) (meta.Result, error) {
 	var id meta.RequestID
 	if _, err := io.ReadFull(r.rand, id[:]); err != nil {

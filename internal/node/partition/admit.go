@@ -220,8 +220,8 @@ func isClientWrite(writes []byte, sink Waiter) bool {
 
 // tooLarge reports whether an entry exceeds MaxEntryBytes. A stored reply may add up to the same
 // amount again, because a script can both write and return a value of the maximum size. The commit
-// of a job (a script or transaction) is limited only by the log's format, because its memory has
-// been reserved on all replicas (see transactions.Manager.ReserveMemory).
+// of a job is limited only by the log's format, because its memory has been reserved on all
+// replicas (see transactions.Manager.ReserveMemory).
 func (w raftWriter) tooLarge(entry []byte) bool {
 	size := int64(len(entry))
 	limit := w.MaxEntryBytes()

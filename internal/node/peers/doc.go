@@ -3,8 +3,7 @@
 //
 // This status is soft state: it is lost when the node stops, and it is rebuilt from reports that
 // the peers resend every second (docs/design/membership.md). Facts that all nodes must
-// agree on, such as the member list, are stored in the meta group, the Raft group for cluster
-// metadata.
+// agree on, such as the member list, are stored in the meta group (see package metagroup).
 //
 // Nodes exchange two types of messages. A frame is a one-way message, and a call is a request that
 // receives a reply. The main types are:

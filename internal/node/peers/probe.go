@@ -9,7 +9,7 @@ import (
 )
 
 // A probe verifies that this node can reach a working leader of some Raft group. Group 0 is the
-// meta group, which holds the cluster's metadata, and every other group is a partition of the data.
+// meta group, and every other group is a partition of the data.
 //
 // A probe starts on this node's Raft loop, the goroutine that drives all of its groups, and travels
 // to the leader in a one-way message (a frame). The leader treats it like a linearizable read: it

@@ -14,10 +14,9 @@ import (
 //
 // In a small cluster, every node sends its status, the leaders frame (see gossip.go), to every
 // other node once a second. In a large cluster, a node sends it in a report to the leader of the
-// meta group, the Raft group for cluster metadata (group 0). That leader acts as the relay: it
-// keeps a table of every node's status, and sends updates that list the changed entries and the
-// silent members. A node sends a change directly only to the peers that it is already in contact
-// with.
+// meta group (group 0). That leader acts as the relay: it keeps a table of every node's status, and
+// sends updates that list the changed entries and the silent members. A node sends a change
+// directly only to the peers that it is already in contact with.
 //
 // If the relay stops responding, a node falls back to the small-cluster behavior, so leader changes
 // and failures still propagate while the meta group is unavailable. See docs/design/membership.md.

@@ -162,7 +162,7 @@ func (c *Collector) clusterStats() *stats.Cluster {
 	if k == nil {
 		return nil
 	}
-	// Group 0 is the meta group, the Raft group that stores the cluster's membership and placement.
+	// Group 0 is the meta group.
 	leader, term := k.Leaders.Get(0)
 	s := &stats.Cluster{
 		Clustered:  c.Partitions.Clustered(),

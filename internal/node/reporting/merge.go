@@ -17,10 +17,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file builds the cluster status from two sources. The state of the meta group (the Raft group
-// that stores membership and replica placement) says what should exist, and each node's Report says
-// what is actually running. The meta group's state also fills the gaps left by nodes that did not
-// respond.
+// This file builds the cluster status from two sources. The state of the meta group says what
+// should exist, and each node's Report says what is actually running. The meta group's state also
+// fills the gaps left by nodes that did not respond.
 
 // observer holds the information about the cluster that a node has locally, without contacting
 // other nodes.

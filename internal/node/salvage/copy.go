@@ -53,8 +53,7 @@ type Copy struct {
 //
 // A partition's Lineage therefore divides its log into stretches called timelines, and each new
 // leader starts a new timeline. Two logs that are on the same timeline at some index are identical
-// up to that index. For the meta group, which holds the cluster's metadata, the states themselves
-// are compared.
+// up to that index. For the meta group, the states themselves are compared.
 type Point struct {
 	Term, Index uint64
 	Lineage     changelog.TimelineHistory // set for a partition

@@ -30,12 +30,11 @@ var ErrContradiction = errors.New("committed writes contradict each other")
 // Choose builds a Plan from the surviving data directories of one cluster. founding is the
 // cluster's initial number of partitions.
 //
-// For each partition, and for the meta group, which holds the cluster's metadata, Choose discards
-// the copies whose logs disagree with another copy's committed entries, and selects the newest of
-// the rest. If two directories have committed different entries, the one whose path appears first
-// in prefer wins. If neither appears, Choose fails with ErrContradiction. Finally, Choose decides
-// the outcome of each cross-partition transaction that a selected copy has prepared but not
-// finished (Copy.Pending).
+// For each partition, and for the meta group, Choose discards the copies whose logs disagree with
+// another copy's committed entries, and selects the newest of the rest. If two directories have
+// committed different entries, the one whose path appears first in prefer wins. If neither appears,
+// Choose fails with ErrContradiction. Finally, Choose decides the outcome of each cross-partition
+// transaction that a selected copy has prepared but not finished (Copy.Pending).
 func Choose(founding int, dirs []*Directory, prefer []string) (*Plan, error) {
 	layout, err := layoutOf(founding, dirs)
 	if err != nil {

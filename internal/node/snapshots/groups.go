@@ -35,7 +35,7 @@ type ClusterParts struct {
 
 // localGroups implements truncatedGroups for the replicas on this node. It gives the truncator,
 // which writes snapshots and truncates the log, a uniform view of the Raft groups that share the
-// log. Group 0 is the meta group, which holds the cluster's metadata, and partition n is group n+1.
+// log. Group 0 is the meta group, and partition n is group n+1.
 type localGroups struct {
 	store   *Store
 	cluster *ClusterParts // nil if the node cannot have peers and so has no meta group

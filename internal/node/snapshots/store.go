@@ -35,9 +35,9 @@ type StoreOptions struct {
 }
 
 // Store writes, opens and deletes the snapshot files of the replicas on this node. Files belong to
-// Raft groups: group 0 is the meta group, which holds the cluster's metadata, and partition n is
-// group n+1. A partition's snapshot is written from a view, a point-in-time image of its table, so
-// clients can keep writing in the meantime.
+// Raft groups: group 0 is the meta group, and partition n is group n+1. A partition's snapshot is
+// written from a view, a point-in-time image of its table, so clients can keep writing in the
+// meantime.
 //
 // A Store is safe for concurrent use.
 type Store struct {

@@ -49,10 +49,9 @@ type Config struct {
 }
 
 // A Splitter carries out partition splits on one node. A split transfers some slots from an
-// existing partition, the parent, to a new one, the child. It begins when the meta group, which
-// holds the cluster's metadata, reserves a number for the child. Each replica then copies the
-// moving keys in advance (the early copy), and the parent's leader proposes the log entry that
-// makes the split take effect.
+// existing partition, the parent, to a new one, the child. It begins when the meta group reserves a
+// number for the child. Each replica then copies the moving keys in advance (the early copy), and
+// the parent's leader proposes the log entry that makes the split take effect.
 //
 // See the package documentation for the phases of a split. "The loop" is the node's Raft loop.
 type Splitter struct {

@@ -146,11 +146,10 @@ func MergeTransactions(view *meta.State, reports []*wire.TransactionStatus) *wir
 }
 
 // Run closes a counting period every crosspartition.Period until ctx is canceled. On the leader of
-// the meta group, the Raft group that stores the cluster's settings, it also sums the counts of all
-// nodes and decides whether "leaders auto" should keep the partition leaders together. They are
-// brought together once at least 25% of writes have crossed partitions for a minute, and spread out
-// again after ten minutes below 5%. The decision is stored in the meta group, so a change of leader
-// resets only the policy's timers.
+// the meta group, it also sums the counts of all nodes and decides whether "leaders auto" should
+// keep the partition leaders together. They are brought together once at least 25% of writes have
+// crossed partitions for a minute, and spread out again after ten minutes below 5%. The decision is
+// stored in the meta group, so a change of leader resets only the policy's timers.
 func (m *TransactionMeter) Run(ctx context.Context, logger *slog.Logger) {
 	var policy crosspartition.Policy
 	for range timeutil.Ticks(ctx.Done(), crosspartition.Period) {

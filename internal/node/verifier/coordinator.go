@@ -27,8 +27,8 @@ const checkEvery = 250 * time.Millisecond
 
 // A Coordinator checks that the replicas of each partition hold the same data. To compare them, it
 // has the partition's leader append a checksum marker to the log, asks every replica for the hash
-// of its data at that entry, and stores the hashes in the meta group (the Raft group that holds
-// cluster-wide state). A round compares all partitions, one at a time.
+// of its data at that entry, and stores the hashes in the meta group. A round compares all
+// partitions, one at a time.
 //
 // Every node has a Coordinator, but it is active only on the leader of the meta group.
 type Coordinator struct {

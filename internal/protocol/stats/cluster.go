@@ -3,8 +3,7 @@ package stats
 import "time"
 
 // Cluster is this node's view of the cluster. The command `vega-client cluster status` gives a more
-// complete picture, because it queries every node. The meta group is the Raft group that stores the
-// cluster's membership and topology.
+// complete picture, because it queries every node.
 //
 // The struct tags in this file give each field's JSON name, Prometheus metric and description; see
 // the package documentation.

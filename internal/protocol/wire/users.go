@@ -2,8 +2,7 @@ package wire
 
 // UsersUpdate is a JSON message that carries the cluster's newest ACL users from one server to
 // another. The users are stored as a single document, whose revision increases with every change.
-// Servers only ever send revisions that the meta group, the Raft group that holds the cluster's
-// configuration, has committed.
+// Servers only ever send revisions that the meta group has committed.
 type UsersUpdate struct {
 	Revision uint64 `json:"revision"`           // 0 if the sender has no users yet
 	Document string `json:"document,omitempty"` // omitted if the receiver does not need it

@@ -60,7 +60,7 @@ func durabilityText(f *stats.Facts) string {
 }
 
 // groupsText summarizes the node's roles in its Raft groups. There is one group per partition, plus
-// the meta group, which stores the cluster's configuration.
+// the meta group.
 func groupsText(r *stats.Raft) string {
 	text := fmt.Sprintf("leader in %d of %s (partitions and meta group); follower in %d",
 		r.Leaders, status.CountOf(r.Leaders+r.Followers+r.Learners+r.Leaderless, "group"), r.Followers)

@@ -17,11 +17,10 @@ import (
 
 // This file implements the SCRIPT subcommands that load, find, flush and kill scripts.
 //
-// A cluster stores scripts in two ways. SCRIPT LOAD stores a script in the meta group, the Raft
-// group that holds cluster-wide state, so that it is available on every node and survives restarts.
-// A script sent with EVAL is only cached by the processes that have seen it, because applications
-// may send a different script with every call. A node that is missing a script requests it from the
-// others (see FindScript).
+// A cluster stores scripts in two ways. SCRIPT LOAD stores a script in the meta group, so that it
+// is available on every node and survives restarts. A script sent with EVAL is only cached by the
+// processes that have seen it, because applications may send a different script with every call. A
+// node that is missing a script requests it from the others (see FindScript).
 
 // loadScript executes SCRIPT LOAD in this process.
 func loadScript(s *Service, w *resp.Writer, args [][]byte) {

@@ -35,8 +35,8 @@ func TestState_ListDoesNotReadTheState(t *testing.T) {
 	}
 }
 
-// The meta group, which holds the cluster's own metadata, is group 0. Its snapshots have state but
-// no entries, and pruning and fallback must work for them as for any other group.
+// The meta group is group 0. Its snapshots have state but no entries, and pruning and fallback must
+// work for them as for any other group.
 func TestState_MetaGroupWorksLikeAnyOther(t *testing.T) {
 	fs := newMem(t)
 	// The state's length equals the index, so the length identifies the snapshot.

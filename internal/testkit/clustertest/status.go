@@ -58,8 +58,7 @@ func AnyLeader(ctx context.Context, c *Cluster, rng *rand.Rand) (*Node, error) {
 	return c.Leader(ctx, rng.IntN(c.options.Partitions))
 }
 
-// MetaLeader is a Pick that chooses the leader of the meta group, the Raft group that stores the
-// cluster's membership and replica placement.
+// MetaLeader is a Pick that chooses the leader of the meta group.
 func MetaLeader(ctx context.Context, c *Cluster, _ *rand.Rand) (leader *Node, err error) {
 	err = c.awaitStatus(ctx, func(s *wire.ClusterStatus) error {
 		for _, n := range c.Nodes() {

@@ -25,9 +25,8 @@ import (
 // on every member. All fields are required.
 //
 // The second step ensures that a planned switchover loses no writes. The role is a setting in the
-// meta group, the Raft group that stores the cluster's configuration, and each node applies it at a
-// different time. Handle therefore replies only when its node has become read-only and has finished
-// the writes that it had already accepted.
+// meta group, and each node applies it at a different time. Handle therefore replies only when its
+// node has become read-only and has finished the writes that it had already accepted.
 type Switch struct {
 	State      *standby.State
 	Meta       *metagroup.Replica
