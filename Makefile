@@ -492,7 +492,7 @@ bench-regression: ## Compare the CPU time of the working tree with that of the l
 
 .PHONY: bench-cluster
 bench-cluster: ## Run only the three-node benchmarks of bench-peers.
-	$(MAKE) bench-peers ROWS=quorum-writes,linearizable-reads,limiter,queue,queue-slow-disk,cluster-jobs,failover,pipelined-writes,pipelined-reads,follower,12-partitions
+	$(MAKE) bench-peers ROWS=quorum-writes,linearizable-reads,limiter,queue,blocked-workers,pipelined-writes,pipelined-reads,follower
 
 .PHONY: bench-guide
 bench-guide: ## Regenerate the results and charts in docs/performance.md and the README.

@@ -44,8 +44,7 @@
 //   - redis: Redis with a replica and Sentinel, killed on the same schedule.
 //   - redis-calm: the same, but the next kill waits until the replica has resynchronized.
 //
-// "make bench-peers ROWS=jobs,cluster-jobs" runs the same producers and workers without failures
-// and compares jobs per second.
+// --rate runs the same producers and workers without failures, and prints the jobs per second.
 //
 // # Other tests
 //

@@ -15,7 +15,7 @@ import (
 // enqueues jobs and a worker that runs them. The options o hold the command-line flags.
 
 // printRate prints how many jobs per second the named queue enqueues and runs on the server at
-// o.addr. The jobs and cluster-jobs benchmarks in bench/ use it.
+// o.addr.
 func printRate(ctx context.Context, o options) error {
 	if o.addr == "" || len(o.names) != 1 {
 		return errors.New("--rate requires --addr and exactly one queue name")

@@ -97,37 +97,6 @@ func (c commands) prepare(ctx context.Context, b *bench, s *side) error {
 	return err
 }
 
-// step is a load that sends a fixed number of requests.
-type step struct {
-	commands
-	requests int
-}
-
-// cycle returns a load that runs the steps repeatedly for the duration of a round. It reports only
-// CPU time, because throughput would be skewed by starting valkey-benchmark for each step.
-func cycle(steps ...step) load {
-	return func(ctx context.Context, b *bench, s *side) (round, error) {
-		for _, step := range steps {
-			if err := step.prepare(ctx, b, s); err != nil {
-				return nil, err
-			}
-		}
-		measure := onlyCPU(s.withCPU(func() (requests int64, _ float64, err error) {
-			for start := time.Now(); time.Since(start) < b.roundTime; {
-				for _, step := range steps {
-					if _, err := step.send(ctx, b, s, step.requests); err != nil {
-						return 0, 0, err
-					}
-					requests += int64(step.requests)
-				}
-			}
-			return requests, 0, nil
-		}))
-		_, err := measure() // warm up the server
-		return measure, err
-	}
-}
-
 // timing is the result of one valkey-benchmark run. The latency is in milliseconds.
 type timing struct{ perSecond, p99 float64 }
 

@@ -17,8 +17,7 @@ import (
 
 // These tests check the benchmark tool itself. The tool compares several products, called sides:
 // VegaDB and its peers, such as Redis. A test's load is measured once per side in each of several
-// rounds, and a row is a named group of tests. A target is a limit on VegaDB's result, either
-// absolute or as a ratio to the best peer's.
+// rounds, and a row is a named group of tests.
 
 func TestComparison_IsEqualOnlyIfTheRoundsDisagreeAndTheMedianIsClose(t *testing.T) {
 	hundred := slices.Repeat(series{100}, 5)
@@ -83,28 +82,18 @@ func TestSeries_ShowsOnlyTheDigitsThatTheNoiseSupports(t *testing.T) {
 }
 
 // The best peer depends on the metric: it is "high" for throughput and "low" for CPU time. VegaDB
-// with compression is never a peer, and etcd is always the one that counts.
-func TestTableLines_CheckTargetsAgainstTheRival(t *testing.T) {
+// with compression is never a peer.
+func TestRatio_IsRelativeToTheBestPeer(t *testing.T) {
 	sides := []sideResult{{vegaName, series{2}}, {compressedName, series{9}}, {"low", series{1}}, {"high", series{4}}}
-	withEtcd := append(slices.Clone(sides), sideResult{etcdName, series{0.2}})
-	for _, c := range []struct {
-		metric  metric
-		sides   []sideResult
-		targets targets
-		want    string // the end of the first line
-	}{
-		{rate, sides, targets{rate: {ratio: 1}}, "2.0× worse than high, 0.50 (0.50–0.50) | ≥ 1 × high: **missed** |"},
-		{rate, sides, targets{rate: {ratio: 0.5}}, "| ≥ 0.5 × high: met |"},
-		{rate, withEtcd, targets{rate: {ratio: 8}}, "| ≥ 8 × etcd: met |"},
-		{cpu, sides, targets{cpu: {ratio: 1}}, "| ≤ 1 × low: **missed** |"},
-		{cpu, sides, targets{cpu: {absolute: 2}}, "| ≤ 2: met |"},
-		{cpu, sides, targets{rate: {ratio: 1}}, ") |  |"},
-	} {
-		r := row{tests: []test{{desc: "GET", targets: c.targets}}}
-		got, _, _ := strings.Cut(r.tableLines([]result{{"GET", c.metric, c.sides}}, true), "\n")
-		if !strings.HasSuffix(got, c.want) {
-			t.Errorf("tableLines() begins with %s, want suffix %s", got, c.want)
+	for m, want := range map[metric]float64{rate: 0.5, cpu: 2} {
+		if got := (result{"GET", m, sides}).ratio(); got != want {
+			t.Errorf("the ratio of %s is %v, want %v", m, got, want)
 		}
+	}
+	const want = "2.0× worse than high, 0.50 (0.50–0.50) |"
+	got, _, _ := strings.Cut(row{}.tableLines([]result{{"GET", rate, sides}}), "\n")
+	if !strings.HasSuffix(got, want) {
+		t.Errorf("tableLines() begins with %s, want suffix %s", got, want)
 	}
 }
 
@@ -134,25 +123,19 @@ func TestRunTests_InterleavesTestsAndRotatesSides(t *testing.T) {
 
 // Saved results are matched with their tests by description, and a workload that appeared twice
 // would be published with two different figures.
-func TestRows_HaveUniqueTestsAndFewTargets(t *testing.T) {
+func TestRows_HaveUniqueTests(t *testing.T) {
 	seen := map[string]bool{}
-	numTargets := 0
 	for _, r := range allRows() {
 		scope := r.name
 		if r.inGuide() {
 			scope = "the guide"
 		}
 		for _, test := range append(r.tests, r.mean) {
-			numTargets += len(test.targets)
 			if test.desc != "" && seen[scope+test.desc] {
 				t.Errorf("%q appears twice in %s", test.desc, scope)
 			}
 			seen[scope+test.desc] = true
 		}
-	}
-	if numTargets > 41 {
-		t.Errorf("there are %d targets, which is too many to maintain; replace an existing target "+
-			"instead of adding one", numTargets)
 	}
 }
 

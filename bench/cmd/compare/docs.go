@@ -152,7 +152,6 @@ func (g guide) method(rows []row) string {
 // headlines, which the performance guide shows.
 func (g guide) table(ranked bool) string {
 	var lines string
-	var missing []string
 	all := g.results("")
 	isHeadline := func(r result) bool {
 		return slices.ContainsFunc(headlines, func(h headline) bool {
@@ -164,19 +163,12 @@ func (g guide) table(ranked bool) string {
 		if r.ranked != ranked {
 			continue
 		}
-		lines += r.tableLines(slices.DeleteFunc(slices.Clone(g.Rows[r.name]), isHeadline), true)
-		if len(g.Rows[r.name]) == 0 && !r.inGuide() {
-			missing = append(missing, "`"+r.name+"`")
-		}
+		lines += r.tableLines(slices.DeleteFunc(slices.Clone(g.Rows[r.name]), isHeadline))
 	}
-	var parts []string
-	if lines != "" {
-		parts = append(parts, tableHeader+lines)
+	if lines == "" {
+		return notMeasured + "\n"
 	}
-	if len(missing) > 0 {
-		parts = append(parts, "Not measured with this build: "+strings.Join(missing, ", ")+".\n")
-	}
-	return strings.Join(parts, "\n")
+	return tableHeader + lines
 }
 
 // A headline selects a line of the summary table by the beginning of a test's description. side

@@ -252,6 +252,6 @@ func expireKeys(b *bench, s *side) event {
 		if time.Now().After(e.deadline) {
 			return errors.New("the keys expired before the measurement began")
 		}
-		return e.await(ctx, 0)
+		return e.await(ctx)
 	}}
 }

@@ -20,7 +20,7 @@ const leaseName = vegaName + leaseSuffix
 
 // comparesLease reports whether a test also runs at the lease level.
 func (b *bench) comparesLease(r row, t test) bool {
-	return r.withLease && b.hasTargets() && strings.Contains(t.desc, "GET")
+	return r.withLease && b.hasUsualPeers() && strings.Contains(t.desc, "GET")
 }
 
 // withLease returns a round that runs measure at the lease level, and then restores the default.

@@ -2,7 +2,7 @@
 // another build of VegaDB.
 //
 //	make bench-peers                                   run all rows, with five rounds each
-//	make bench-peers ROWS=resp-p16,memory              run selected rows (ARGS=--list lists them)
+//	make bench-peers ROWS=resp-p16,types               run selected rows (ARGS=--list lists them)
 //	make bench-sweep ARGS="--only ZADD"                run matching cases of the sweep (sweep.txt)
 //	make bench-sweep ARGS=--promise                    check that VegaDB finishes what Redis does
 //	make bench-peers ARGS=--update-docs                also write the results to the docs
@@ -169,7 +169,7 @@ func (b *bench) run(ctx context.Context, names string) (failures error) {
 			// A ranked row measures CPU time, so the highest ratio is the worst and comes first.
 			slices.SortFunc(results, func(a, b result) int { return cmp.Compare(b.ratio(), a.ratio()) })
 		}
-		fmt.Print(r.tableLines(results, b.hasTargets()))
+		fmt.Print(r.tableLines(results))
 		if r.ranked {
 			results = results[:min(10, len(results))]
 		}
@@ -250,7 +250,7 @@ func (b *bench) prepare(ctx context.Context) (err error) {
 	if b.rounds < 1 || b.roundTime <= 0 {
 		return errors.New("--rounds and --each must be positive")
 	}
-	fullRun := !b.quick && b.only.String() == "" && b.hasTargets()
+	fullRun := !b.quick && b.only.String() == "" && b.hasUsualPeers()
 	if b.updateDocs && !fullRun {
 		return errors.New("--update-docs requires a full run and cannot be combined with --quick, --only, " +
 			"--against or --server-profiles")
@@ -312,15 +312,15 @@ func (b *bench) roundsOf(r row) int {
 	return b.rounds
 }
 
-// hasTargets reports whether the performance targets apply to this run. They are defined relative
-// to the usual peers, which do not run with --against or --server-profiles.
-func (b *bench) hasTargets() bool { return b.against == "" && b.profiles == "" }
+// hasUsualPeers reports whether Redis, Valkey and etcd take part. They do not run with --against or
+// --server-profiles.
+func (b *bench) hasUsualPeers() bool { return b.against == "" && b.profiles == "" }
 
 // products returns the products that a row compares.
 func (b *bench) products(r row) []product {
 	products := []product{b.vega(vegaName, b.server)}
 	switch {
-	case !b.hasTargets():
+	case !b.hasUsualPeers():
 		return append(products, b.peers...) // empty unless --against was given
 	case r.scaling:
 		return b.clusterSizes()
@@ -328,8 +328,6 @@ func (b *bench) products(r row) []product {
 		products = append(products, b.etcd)
 	case r.compressed:
 		products = append(products, b.vega(compressedName, b.server, "--compression"))
-	case r.baseline != "":
-		products = append(products, b.baseline(r.baseline))
 	}
 	if r.withoutRedis {
 		return products
@@ -358,9 +356,6 @@ func (b *bench) runRow(ctx context.Context, r row) (results []result, err error)
 		defer func() { err = errors.Join(err, s.close()) }()
 		if err := s.start(s); err != nil {
 			return nil, fmt.Errorf("start %s: %w", s.name, err)
-		}
-		if err := s.checkSyncDelay(ctx, r.setup.syncDelay); err != nil {
-			return nil, err
 		}
 	}
 	// Readers compare the guide's tests with each other, so they share their rounds. In the other

@@ -17,7 +17,7 @@ import (
 )
 
 // This file defines the job queue benchmarks. The first uses a minimal queue written in Lua, and
-// the others run real queue libraries (BullMQ and asynq) as subprocesses.
+// the second runs BullMQ as a subprocess.
 
 // These Lua scripts implement a simple job queue. KEYS[1] is the prefix of the queue's keys.
 const (
@@ -160,40 +160,6 @@ func (q *queueTarget) Close() error {
 
 const programs = repository + "/test/programs"
 
-// removalProgram is a Node.js program that either adds 4,000 jobs to a BullMQ queue or removes all
-// of them concurrently.
-const removalProgram = `
-const [libraries, url, action] = process.argv.slice(1);
-const { Queue } = require(libraries + '/node/node_modules/bullmq');
-const queue = new Queue('removal', { connection: { url } });
-const ids = Array.from({ length: 4000 }, (_, i) => 'job' + i);
-(async () => {
-  if (action === 'add') await queue.addBulk(ids.map((jobId) => ({ name: 'job', data: {}, opts: { jobId } })));
-  else await Promise.all(ids.map((id) => queue.remove(id)));
-  const waiting = await queue.getWaitingCount();
-  if (waiting !== (action === 'add' ? ids.length : 0)) throw new Error(waiting + ' jobs are waiting');
-  await queue.close();
-})();`
-
-// removeJobs measures the server CPU time per job that BullMQ removes. BullMQ sends the removal
-// scripts in one pipeline, and their keys have no hash tag.
-func removeJobs(ctx context.Context, b *bench, s *side) (round, error) {
-	run := func(action string) error {
-		_, err := output(ctx, b.libraries+"/tools/bin/node", "-e", removalProgram, b.libraries,
-			"redis://"+s.addrs[atLeader], action)
-		return err
-	}
-	// Report only CPU time, because throughput would include the startup time of Node.js.
-	remove := onlyCPU(s.withCPU(func() (int64, float64, error) { return 4000, 0, run("remove") }))
-	_, err := output(ctx, programs+"/install.sh", b.libraries)
-	return func() ([]sample, error) {
-		if err := run("add"); err != nil {
-			return nil, err
-		}
-		return remove()
-	}, err
-}
-
 //go:embed workers.cjs
 var workersProgram string
 
@@ -201,33 +167,15 @@ var workersProgram string
 // for jobs.
 func blockedWorkers(ctx context.Context, b *bench, s *side) (round, error) {
 	_, err := output(ctx, programs+"/install.sh", b.libraries)
-	return b.printedRate(ctx, b.libraries+"/tools/bin/node", "-e", workersProgram,
-		b.libraries, "redis://"+s.addrs[atLeader], fmt.Sprint(b.roundTime.Milliseconds())), err
-}
-
-// printedRate returns a round that runs a command and parses its output as operations per second.
-func (b *bench) printedRate(ctx context.Context, command ...string) round {
 	return func() ([]sample, error) {
 		ctx, cancel := context.WithTimeout(ctx, b.roundTime+2*time.Minute)
 		defer cancel()
-		out, err := output(ctx, command...)
+		out, err := output(ctx, b.libraries+"/tools/bin/node", "-e", workersProgram,
+			b.libraries, "redis://"+s.addrs[atLeader], fmt.Sprint(b.roundTime.Milliseconds()))
 		if err != nil {
 			return nil, err
 		}
 		perSecond, err := strconv.ParseFloat(out, 64)
 		return []sample{{rate, perSecond}}, err
-	}
-}
-
-// jobs returns a load that runs the producers and workers of a real job queue library, using the
-// programs in test/programs.
-func jobs(library string, at port) load {
-	return func(ctx context.Context, b *bench, s *side) (round, error) {
-		_, err := output(ctx, programs+"/install.sh", b.libraries)
-		if err == nil {
-			_, err = output(ctx, "go", "-C", programs, "build", "-o", b.dir+"/jobs")
-		}
-		return b.printedRate(ctx, b.dir+"/jobs", "--tools", b.libraries, "--addr", s.addrs[at],
-			"--rate", b.roundTime.String(), library), err
-	}
+	}, err
 }

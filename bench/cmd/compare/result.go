@@ -21,9 +21,6 @@ const (
 	rate          metric = "op/s"
 	cpu           metric = "µs CPU" // per operation, summed over all servers
 	seconds       metric = "s"
-	bytesPerEntry metric = "B per entry" // resident memory
-	misses        metric = "% misses"    // of all cache reads
-	heldData      metric = "MB of values"
 	medianLatency metric = "ms (median)"
 	tailLatency   metric = "ms (p99)"
 	earlyLatency  metric = "ms (median at first)"   // after a fault begins
@@ -58,13 +55,6 @@ type sample struct {
 	metric metric
 	value  float64
 }
-
-// targets maps a metric to its target.
-type targets map[metric]target
-
-// target is the worst acceptable median. The limit applies either to the ratios between VegaDB and
-// its rival in each round (see result.rival), or to VegaDB's absolute results.
-type target struct{ ratio, absolute float64 }
 
 // series holds one value per round.
 type series []float64
@@ -223,19 +213,6 @@ func byAdvantage(a, b comparison) int {
 	return cmp.Compare(a.advantage(a.ratios.median()), b.advantage(b.ratios.median()))
 }
 
-// rival returns the comparison that VegaDB's targets apply to. Its peer is etcd if etcd took part,
-// and otherwise the peer with the best median ratio. Without peers, the ratio is 1.
-func (r result) rival() comparison {
-	all := r.comparisons(r.Sides[0].Values)
-	if len(all) == 0 {
-		return comparison{vegaName, r.Metric, series{1}}
-	}
-	if i := slices.IndexFunc(all, func(c comparison) bool { return c.peer == etcdName }); i >= 0 {
-		return all[i]
-	}
-	return slices.MinFunc(all, byAdvantage)
-}
-
 // against returns the least favorable comparison of ours with a peer, for the places that have room
 // for only one verdict. The verdict counts before the median, so that a noisy peer cannot hide that
 // VegaDB lost every round against a steady one.
@@ -251,8 +228,14 @@ func (r result) against(ours series) comparison {
 	})
 }
 
-// ratio returns the median ratio between VegaDB and its rival.
-func (r result) ratio() float64 { return r.rival().ratios.median() }
+// ratio returns the median ratio between VegaDB and the peer that did best, or 1 without peers.
+func (r result) ratio() float64 {
+	all := r.comparisons(r.Sides[0].Values)
+	if len(all) == 0 {
+		return 1
+	}
+	return slices.MinFunc(all, byAdvantage).ratios.median()
+}
 
 // geometricMeans returns the geometric means of the tests' throughput and CPU time.
 func geometricMeans(work string, all []result) (means []result) {
@@ -277,45 +260,14 @@ func geometricMeans(work string, all []result) (means []result) {
 	return means
 }
 
-// check describes the target and whether the result meets it. It returns "" for the zero target.
-func (t target) check(r result) string {
-	if t == (target{}) {
-		return ""
-	}
-	value := r.Sides[0].Values.median()
-	limit := t.absolute
-	text := fmt.Sprint(limit)
-	if t.ratio > 0 {
-		value = r.ratio()
-		limit = t.ratio
-		text = fmt.Sprint(limit, " × ", r.rival().peer)
-	}
-	sign := "≤ "
-	isMet := value <= limit
-	if r.Metric.higherIsBetter() {
-		sign = "≥ "
-		isMet = value >= limit
-	}
-	if isMet {
-		return sign + text + ": met"
-	}
-	return sign + text + ": **missed**"
-}
-
 const tableHeader = "| Row | Workload | VegaDB | " +
-	"Each peer's result, the verdict, and the ratio's median (range) | Target |\n" +
-	"| --- | --- | --- | --- | --- |\n"
+	"Each peer's result, the verdict, and the ratio's median (range) |\n" +
+	"| --- | --- | --- | --- |\n"
 
 // tableLines formats a row's results as the lines that follow tableHeader, with one line for each
-// configuration of VegaDB. The targets are checked only if withTargets is true.
-func (r row) tableLines(results []result, withTargets bool) (lines string) {
+// configuration of VegaDB.
+func (r row) tableLines(results []result) (lines string) {
 	for _, result := range results {
-		var checked string
-		for _, t := range append(r.tests, r.mean) {
-			if t.desc == result.Work && withTargets {
-				checked = t.targets[result.Metric].check(result)
-			}
-		}
 		for _, s := range result.Sides {
 			if isPeer(s.Name) {
 				continue
@@ -328,8 +280,7 @@ func (r row) tableLines(results []result, withTargets bool) (lines string) {
 			for _, c := range result.comparisons(s.Values) {
 				others = append(others, fmt.Sprintf("%s %s: %s, %s", c.peer, result.side(c.peer), c, c.spread()))
 			}
-			lines += fmt.Sprintf("| `%s` | %s | %s | %s | %s |\n",
-				r.name, result.Work, ours, strings.Join(others, "<br>"), checked)
+			lines += fmt.Sprintf("| `%s` | %s | %s | %s |\n", r.name, result.Work, ours, strings.Join(others, "<br>"))
 		}
 	}
 	return lines

@@ -1,9 +1,6 @@
 package main
 
-import (
-	"context"
-	"fmt"
-)
+import "fmt"
 
 // This file defines the Lua scripting benchmarks.
 
@@ -46,26 +43,8 @@ for i = 1, 500 do t[#t + 1] = {id = i, n = i * 2} end
 for _, v in ipairs(t) do s = s + v.id + v.n end
 return s`
 
-// addToFilter is a load that uses a script to add items to a 27 MB Bloom filter. The baseline
-// spreads the same amount of memory over many small filters, because a single small filter would
-// soon fill up and grow.
-func addToFilter(ctx context.Context, b *bench, s *side) (round, error) {
-	key := "filter"
-	capacity := 20_000_000
-	if s.baseline {
-		key = "filter:__rand_int__"
-		capacity = 1000
-	}
-	return commands{
-		script:   "return redis.call('BF.ADD', KEYS[1], ARGV[1])",
-		text:     key + " __rand_int__:__rand_int__",
-		fill:     fmt.Sprintf("BF.INSERT %s CAPACITY %d ERROR 0.01 ITEMS first", key, capacity),
-		keyspace: 20_000, connections: 4, pipeline: 1,
-	}.load(ctx, b, s)
-}
-
-// scriptRows returns three groups of benchmarks: typical scripts that call commands, scripts that
-// only compute, and a script that modifies a large value.
+// scriptRows returns two groups of benchmarks: typical scripts that call commands, and scripts that
+// only compute.
 func scriptRows() []row {
 	// script returns a test that runs the Lua code in text on random keys with the prefix key.
 	// ARGV[1] is always 100, which is the token bucket's capacity and the job's priority.
@@ -82,7 +61,6 @@ func scriptRows() []row {
 			script("a token bucket", limiterScript, "{limiter}", 4, 100),
 			script("a job's life in one script", jobScript, "{job}", 4, 16),
 		},
-		mean: test{desc: "four kinds of script: geometric mean", targets: targets{cpu: {ratio: 1.3}}},
 	}, {
 		name: "lua", // scripts that do not call any commands
 		tests: []test{
@@ -106,12 +84,5 @@ for i = 1, 20 do
 end
 return n`),
 		},
-		mean: test{desc: "six kinds of pure Lua: geometric mean"},
-	}, {
-		name: "large-value", setup: setup{partitions: 1}, withoutRedis: true, baseline: "filters of 1 kB",
-		tests: []test{{
-			desc: "BF.ADD in a script, a filter of 27 MB, 4 connections, no pipeline",
-			load: addToFilter, targets: targets{cpu: {ratio: 2}},
-		}},
 	}}
 }

@@ -37,9 +37,8 @@ type setup struct {
 	snapshots bool
 	// replicas is the number of Redis replicas. If it is not 0, VegaDB and etcd run three nodes.
 	replicas   int
-	partitions int           // VegaDB's partition count, or 0 for its default
-	readLevel  string        // VegaDB's read-consistency, or empty for its default
-	syncDelay  time.Duration // artificial delay added to each sync
+	partitions int    // VegaDB's partition count, or 0 for its default
+	readLevel  string // VegaDB's read-consistency, or empty for its default
 	// distant connects the servers through links that add linkDelay in each direction. Clients are
 	// not delayed.
 	distant bool
@@ -54,8 +53,8 @@ type setup struct {
 
 const linkDelay = time.Millisecond
 
-// prefix returns the wrapper command, if any, that lowers a server's priority, confines it to one CPU
-// or slows down its syncs.
+// prefix returns the wrapper command, if any, that lowers a server's priority or confines it to one
+// CPU.
 func (u setup) prefix() []string {
 	if u.yielding {
 		return strings.Fields("nice -n 15 chrt --batch 0")
@@ -64,11 +63,7 @@ func (u setup) prefix() []string {
 		// With a single processor, the Go runtime and the server would take other paths than usual.
 		return strings.Fields("env GOMAXPROCS=2 taskset --cpu-list 0")
 	}
-	if u.syncDelay == 0 {
-		return nil
-	}
-	// With -D, the server remains our direct child, and strace exits when the server does.
-	return strings.Fields("strace -D -f --seccomp-bpf -qq -o /dev/null " + delayedSyncs(u.syncDelay))
+	return nil
 }
 
 // port selects the server that receives the load.
@@ -95,7 +90,6 @@ func isPeer(name string) bool {
 type side struct {
 	name      string
 	start     func(*side) error // starts the servers; see product
-	baseline  bool              // see row.baseline
 	addrs     [3]string         // indexed by port
 	processes []clustertest.Process
 	leader    clustertest.Process // the server at addrs[atLeader], if there are several
@@ -181,22 +175,6 @@ func (s *side) flushAll(ctx context.Context) (_ *redis.Conn, err error) {
 	}
 	_, err = s.conn.Do("FLUSHALL")
 	return s.conn, err
-}
-
-// checkSyncDelay verifies that the artificial sync delay is effective. It would not be if the
-// server synced with a system call other than fsync or fdatasync.
-func (s *side) checkSyncDelay(ctx context.Context, delay time.Duration) error {
-	for i := 0; i < 3 && delay > 0; i++ { // the first write may be slow for unrelated reasons
-		began := time.Now()
-		if _, err := s.do(ctx, "INCR", "delay"); err != nil {
-			return err
-		}
-		if took := time.Since(began); took < delay {
-			return fmt.Errorf("%s completed a synced write in %v, although each sync should be delayed by %v",
-				s.name, took, delay)
-		}
-	}
-	return nil
 }
 
 // cpuTimes returns the user and system CPU time of each of the side's servers.
@@ -342,15 +320,6 @@ func (s *side) findLeader(ctx context.Context) error {
 		s.addrs = [...]string{leader.Addr, follower.Addr, follower.Addr}
 	}
 	return err
-}
-
-// baseline returns the product for the build under test, configured with one partition.
-func (b *bench) baseline(name string) product {
-	return func(ctx context.Context, u setup, s *side) error {
-		s.baseline = true
-		u.partitions = 1
-		return b.vega(name, b.server)(ctx, u, s)
-	}
 }
 
 // saveProfiles saves consecutive one-second CPU profiles of a node until it exits.

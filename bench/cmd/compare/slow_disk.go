@@ -88,9 +88,9 @@ func slowLeader(delay time.Duration) load {
 	}
 }
 
-// delaySyncs attaches strace to a running server. Unlike setup.syncDelay, it can therefore pick the
-// server that has won the election, but it also adds a little time to every other system call. stop
-// detaches strace, and returns an error if no sync was delayed.
+// delaySyncs attaches strace to a running server. It can therefore pick the server that has won the
+// election, but it also adds a little time to every other system call. stop detaches strace, and
+// returns an error if no sync was delayed.
 func (b *bench) delaySyncs(
 	ctx context.Context, server clustertest.Process, delay time.Duration,
 ) (stop func() error, err error) {
@@ -98,7 +98,9 @@ func (b *bench) delaySyncs(
 	if err != nil {
 		return nil, err
 	}
-	command := fmt.Sprint("strace -f ", delayedSyncs(delay), " -p ", server.Pid())
+	// strace reports a sync as delayed only if the delay is positive.
+	command := fmt.Sprint("strace -f -e signal=none -e trace=fsync,fdatasync ",
+		"-e inject=fsync,fdatasync:delay_enter=", max(delay.Microseconds(), 1), " -p ", server.Pid())
 	tracer, err := clustertest.StartProgram(strings.Fields(command), nil, trace)
 	if err != nil {
 		return nil, errors.Join(err, trace.Close(), os.Remove(trace.Name()))
@@ -122,11 +124,4 @@ func (b *bench) delaySyncs(
 		return nil, errors.Join(err, stop())
 	}
 	return stop, nil
-}
-
-// delayedSyncs returns the flags with which strace delays each sync.
-func delayedSyncs(delay time.Duration) string {
-	// strace reports a sync as delayed only if the delay is positive.
-	return fmt.Sprint("-e signal=none -e trace=fsync,fdatasync -e inject=fsync,fdatasync:delay_enter=",
-		max(delay.Microseconds(), 1))
 }
