@@ -2,7 +2,6 @@ package keysample
 
 import (
 	"math"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -55,51 +54,6 @@ type Access struct {
 
 // Sampling reports whether sampling is enabled.
 func (s *Sampler) Sampling() bool { return s.ratio.Load() != 0 }
-
-// A Countdown holds the number of commands that a connection executes before its next sample.
-// Drawing that number once per sample is much cheaper than a random decision for each command. A
-// Countdown is not safe for concurrent use, and the zero value is ready to use.
-type Countdown struct {
-	ratio uint32 // the sampling ratio for which left was drawn
-	left  int
-}
-
-// restart draws from the geometric distribution, so that every command is sampled independently with
-// a probability of 1/ratio, even if the commands follow a pattern.
-func (c *Countdown) restart(ratio uint32) {
-	c.ratio = ratio
-	c.left = int(rand.ExpFloat64() / -math.Log1p(-1/float64(ratio)))
-}
-
-// Skips counts down n commands if it is certain that none of them is sampled. If it returns false,
-// the caller must either call Choose for each of them or reset c to its zero value. Skips is kept
-// small so that the compiler inlines it.
-func (s *Sampler) Skips(c *Countdown, n int) bool {
-	ratio := s.ratio.Load()
-	if ratio == c.ratio && n <= c.left {
-		c.left -= n
-		return true
-	}
-	return ratio == 0
-}
-
-// Choose decides at random whether to sample a command. It returns the number of commands that the
-// sample represents, or 0 if the command is not sampled.
-func (s *Sampler) Choose(c *Countdown) (weight float64) {
-	ratio := s.ratio.Load()
-	if ratio == 0 {
-		return 0
-	}
-	if ratio != c.ratio {
-		c.restart(ratio)
-	}
-	if c.left > 0 {
-		c.left--
-		return 0
-	}
-	c.restart(ratio)
-	return float64(ratio)
-}
 
 // Add counts an access. If Top has not been called recently, it turns sampling off instead.
 func (s *Sampler) Add(a Access, now int64) {

@@ -34,6 +34,7 @@ func TestSampler_TakesFewSamplesOfAHeavyLoad(t *testing.T) {
 	s.Top(now)
 	key := []byte("hot")
 	var countdown Countdown
+	countdown.SkipRequests(commands)
 	for range commands {
 		if s.Skips(&countdown, 1) {
 			continue
@@ -77,6 +78,7 @@ func TestSampler_ChoosesEveryPositionEquallyOften(t *testing.T) {
 	var estimates [4]float64
 	for range connections {
 		var countdown Countdown
+		countdown.SkipRequests(int64(len(estimates)))
 		for i := range estimates {
 			if !s.Skips(&countdown, 1) {
 				estimates[i] += s.Choose(&countdown)
@@ -87,6 +89,44 @@ func TestSampler_ChoosesEveryPositionEquallyOften(t *testing.T) {
 		// The standard deviation is about 1.2%.
 		if math.Abs(estimate/connections-1) > 0.1 {
 			t.Errorf("estimated %.0f commands at position %d, want about %d", estimate, i, connections)
+		}
+	}
+}
+
+// One countdown serves both statistics, so neither may disturb the other's weights.
+func TestCountdown_WeighsRequestsExactlyWhileHotKeysAreSampled(t *testing.T) {
+	const requests, commands, skip = 64_000, 3, 63
+	for _, watched := range []bool{false, true} {
+		var s Sampler
+		wantCommands := 0.0
+		if watched {
+			s.Top(now)
+			wantCommands = requests * commands
+		}
+		var countdown Countdown
+		countdown.SkipRequests(skip)
+		var counted, examined int64
+		var estimate float64
+		for range requests {
+			if s.Skips(&countdown, commands) {
+				continue
+			}
+			examined++
+			if countdown.Due() {
+				counted += countdown.Weight()
+				countdown.SkipRequests(skip)
+			}
+			for range commands {
+				estimate += s.Choose(&countdown)
+			}
+		}
+		// The standard deviation of the estimate is about 1%.
+		if counted != requests || math.Abs(estimate-wantCommands) > wantCommands/10 {
+			t.Errorf("watched = %v: counted %d requests and %.0f commands, want %d and about %.0f",
+				watched, counted, estimate, requests, wantCommands)
+		}
+		if want := int64(requests/(skip+1) + 1); !watched && examined > want {
+			t.Errorf("Skips returned false %d times without a watcher, want at most %d", examined, want)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/keysample"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -42,24 +43,6 @@ func (s *Span) Add(slot uint16) {
 // Weight returns the number of requests that a single request with the given number of keys counts
 // as.
 func Weight(keys int) int { return max(1, keys/bulkKeys) }
-
-// A Sampler selects which of one goroutine's requests are reported to Borders. The zero value
-// selects the next request.
-type Sampler struct{ toSkip, skipped uint32 }
-
-// IsNext reports whether the next call to Due will return true, so that the caller can time the
-// request.
-func (s *Sampler) IsNext() bool { return s.toSkip == 0 }
-
-// Due must be called for every request. It reports whether the request should be passed to
-// Borders.Record.
-func (s *Sampler) Due() bool {
-	if s.toSkip == 0 {
-		return true
-	}
-	s.toSkip--
-	return false
-}
 
 // SlowRequest is the execution time from which a request should be recorded even if it was not
 // sampled. Such requests may be too rare for a sample to estimate their total time.
@@ -111,16 +94,16 @@ type wideRequests struct {
 // measured from any fixed starting point, but must never decrease.
 func NewBorders(period time.Duration) *Borders { return &Borders{period: period} }
 
-// Record counts a request that s selected. The sample also stands for the requests that s skipped
-// before it.
-func (b *Borders) Record(now time.Duration, s *Sampler, span Span, load Load) {
+// Record counts a request that c selected, and restarts c. The sample also stands for the requests
+// that c skipped before it.
+func (b *Borders) Record(now time.Duration, c *keysample.Countdown, span Span, load Load) {
 	if span.end == 0 {
 		return
 	}
 	number := int64(now / b.period)
 	first := span.first / bucketSlots
 	last := (span.end - 1) / bucketSlots
-	count := int64(s.skipped) + 1
+	count := c.Weight()
 	weighted := Load{count * load.Requests, time.Duration(count) * load.Time}
 
 	b.mu.Lock()
@@ -136,12 +119,11 @@ func (b *Borders) Record(now time.Duration, s *Sampler, span Span, load Load) {
 		b.addWide(h, wideRequests{first, last, count, weighted})
 	}
 	h.samples++
-	*s = Sampler{}
+	c.SkipRequests(0)
 	if h.samples >= exactSamples {
 		// Skip a random number of requests, so that sampling cannot fall into step with a periodic
 		// access pattern.
-		s.skipped = uint32(b.randN(2*meanSkip - 1))
-		s.toSkip = s.skipped
+		c.SkipRequests(b.randN(2*meanSkip - 1))
 	}
 }
 

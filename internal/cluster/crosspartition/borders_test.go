@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/prakashpandey/vegadb/internal/base/keysample"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
@@ -39,7 +40,7 @@ func TestBorders_CountFewRequestsExactlyAtAnyBorder(t *testing.T) {
 		first := bucketSlots * rapid.Uint16Range(0, border-1).Draw(t, "first")
 		last := bucketSlots*(buckets-rapid.Uint16Range(0, buckets-1-border).Draw(t, "behind")) - 1
 		b := NewBorders(Period)
-		var s Sampler
+		var s keysample.Countdown
 		var all, upper, crossing int64
 		for _, slots := range rapid.SliceOfN(keys, 0, 50).Draw(t, "requests") {
 			if s.Due() {
@@ -79,7 +80,7 @@ func TestBorders_EstimatePeriodicWorkloadFromFewSamples(t *testing.T) {
 	const requests = 1_000_000
 	b := NewBorders(Period)
 	samples := 0
-	var s Sampler
+	var s keysample.Countdown
 	for i := range requests {
 		if !s.Due() {
 			continue
@@ -115,7 +116,7 @@ func TestBorders_ForgetRequestsThatAreOlderThanTheWindow(t *testing.T) {
 		all, _ := count(b.Window(now, periods), 0, 16, 31)
 		return all
 	}
-	b.Record(9*time.Second, new(Sampler), spanOf(1), Load{Requests: 1})
+	b.Record(9*time.Second, new(keysample.Countdown), spanOf(1), Load{Requests: 1})
 	for _, tc := range []struct {
 		now            time.Duration
 		recent, minute int64
@@ -127,7 +128,7 @@ func TestBorders_ForgetRequestsThatAreOlderThanTheWindow(t *testing.T) {
 				tc.now, recent, minute, tc.recent, tc.minute)
 		}
 	}
-	b.Record(70*time.Second, new(Sampler), spanOf(1), Load{Requests: 5}) // overwrites the first period in the ring buffer
+	b.Record(70*time.Second, new(keysample.Countdown), spanOf(1), Load{Requests: 5}) // overwrites the first period in the ring buffer
 	if got := requests(70*time.Second, Minute); got != 5 {
 		t.Errorf("got %d requests in the last minute, want 5", got)
 	}
@@ -138,8 +139,8 @@ func TestBorders_RequestsFromBeforeASplitDoNotCrossWithinItsHalves(t *testing.T)
 	b := NewBorders(Period)
 	// One request uses both halves of the slots, and another uses only the lower half. After a
 	// split, the first belongs to neither half.
-	b.Record(0, new(Sampler), spanOf(100, ring.Slots-100), Load{Requests: 1})
-	b.Record(0, new(Sampler), spanOf(100), Load{Requests: 1})
+	b.Record(0, new(keysample.Countdown), spanOf(100, ring.Slots-100), Load{Requests: 1})
+	b.Record(0, new(keysample.Countdown), spanOf(100), Load{Requests: 1})
 	w := b.Window(0, Minute)
 	if all, crossing := count(w, 0, half, ring.Slots-1); all != 2 || crossing != 1 {
 		t.Errorf("before the split, %d of %d requests cross, want 1 of 2", crossing, all)

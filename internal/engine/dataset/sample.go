@@ -1,39 +1,76 @@
 package dataset
 
 import (
+	"math/rand/v2"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/keysample"
 	"github.com/prakashpandey/vegadb/internal/cluster/crosspartition"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A Sample selects some of one goroutine's requests and reports their keys to the statistics that
-// drive automatic partition splits.
+// A Sample selects some of one goroutine's requests, and reports their keys to the hot keys and to
+// the statistics that drive automatic partition splits.
 //
 // A partition owns a range of hash slots, and a split cuts that range in two. A request whose keys
 // end up on both sides of the cut then needs a costly two-phase commit. To avoid this, each sampled
 // request reports its span, the range from the lowest to the highest slot of its keys. For example,
 // a script that uses slots 100 and 900 counts against any cut between those slots.
 //
-// For each request, call Begin, then Use for each key that it accesses, and then End. The zero
-// value is ready to use.
+// A connection calls Record for each read or direct write that Dataset.HotKeys does not skip. A
+// job's keys are known only as it runs, so it calls Begin, then Use for each key, and then End, and
+// it offers each of its commands to Dataset.ChooseAccess. The zero value is ready to use.
 type Sample struct {
-	sampler crosspartition.Sampler
+	keysample.Countdown
 	chosen  bool                // the current request is being sampled
 	span    crosspartition.Span // slots of the current request's keys
 	ordered bool                // the request must stay in order with others; see KeepOrder
 }
 
-// IsNext reports whether the next eligible request will be chosen.
-func (s *Sample) IsNext() bool { return s.sampler.IsNext() }
+// Record samples a read or a direct write that has been accepted for partition p, which may be nil.
+// If IsNext was true, began must be when its execution began. A request that only looked at its
+// keys, such as a BLPOP that found no element, does not count among the hot keys.
+func (s *Sample) Record(d *Dataset, r *request.Request, p *partition.Partition, began time.Time, onlyLooked bool) {
+	if s.Begin() {
+		s.End(d, r, p, time.Since(began))
+	}
+	for i := range r.Commands {
+		if access, chosen := d.ChooseAccess(&r.Commands[i], &s.Countdown); chosen && !onlyLooked {
+			d.HotKeys.Add(access, r.Now)
+		}
+	}
+	for i := range r.Ops {
+		if weight := d.HotKeys.Choose(&s.Countdown); weight > 0 {
+			op := &r.Ops[i]
+			d.HotKeys.Add(keysample.Access{Key: op.Key, Write: op.Code != wire.OpGet, Weight: weight}, r.Now)
+		}
+	}
+}
 
-// Begin starts a request and reports whether it was chosen for the sample. A request is never
-// chosen if eligible is false.
-func (s *Sample) Begin(eligible bool) bool {
-	s.chosen = eligible && s.sampler.Due()
+// ChooseAccess decides whether to sample a command for the hot keys. If the command has several
+// keys, a random one represents them all. The result points into the command's arguments.
+func (d *Dataset) ChooseAccess(
+	cmd *request.Command, countdown *keysample.Countdown,
+) (access keysample.Access, chosen bool) {
+	weight := d.HotKeys.Choose(countdown)
+	if weight == 0 {
+		return access, false
+	}
+	keys := cmd.KeyList()
+	if keys.Len() == 0 {
+		return access, false
+	}
+	i := rand.IntN(keys.Len())
+	return keysample.Access{Key: keys.At(i), Write: cmd.MayChange(i), Weight: weight * float64(keys.Len())}, true
+}
+
+// Begin starts a request and reports whether it was chosen for the statistics of splits.
+func (s *Sample) Begin() bool {
+	s.chosen = s.Due()
 	s.span = crosspartition.Span{}
 	s.ordered = false
 	return s.chosen
@@ -65,7 +102,7 @@ func (s *Sample) End(d *Dataset, r *request.Request, p *partition.Partition, too
 	if p != nil && p.Leads() {
 		load.Time = took
 	}
-	d.Node.SplitMeter().RecordRequest(&s.sampler, s.span, load)
+	d.Node.SplitMeter().RecordRequest(&s.Countdown, s.span, load)
 	s.chosen = false
 }
 
@@ -116,6 +153,6 @@ func (d *Dataset) RecordSlow(r *request.Request, p *partition.Partition, took ti
 	if s.span == (crosspartition.Span{}) {
 		return took // only a Sample sees undeclared keys
 	}
-	d.Node.SplitMeter().RecordRequest(&s.sampler, s.span, crosspartition.Load{Time: took})
+	d.Node.SplitMeter().RecordRequest(&s.Countdown, s.span, crosspartition.Load{Time: took})
 	return 0
 }

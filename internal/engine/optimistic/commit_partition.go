@@ -63,7 +63,7 @@ func (c *partitionCommitter) beginJob(j *job) error {
 	if err := c.takeSnapshotForReader(j, func() error { return c.confirmCopies(wire.Linearizable) }); err != nil {
 		return err
 	}
-	if c.sample.Begin(true) {
+	if c.sample.Begin() {
 		c.sampleStream(j)
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/keysample"
 	"github.com/prakashpandey/vegadb/internal/base/panics"
 	"github.com/prakashpandey/vegadb/internal/cluster/crosspartition"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -24,9 +25,9 @@ import (
 // has split the partition, that is, moved part of its key range to a new partition, which child
 // describes.
 type machine struct {
-	p       *Partition
-	onSplit func(parent *Partition, child *fork.Fork)
-	sampler crosspartition.Sampler // selects the entries that are timed
+	p         *Partition
+	onSplit   func(parent *Partition, child *fork.Fork)
+	countdown keysample.Countdown // selects the entries that are timed
 }
 
 // Apply applies a committed entry to the partition. If w is a command.Sink, it receives the
@@ -39,7 +40,7 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 	p.raft.BeginApply(index, mayTakeLong)
 	p.mu.Lock()
 	var began time.Time
-	sampled := w != nil && m.sampler.Due() // only the leader has a waiter
+	sampled := w != nil && m.countdown.Due() // only the leader has a waiter
 	timed := sampled || (w != nil && mayTakeLong)
 	if timed {
 		began = time.Now()
@@ -79,16 +80,16 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 // recordTime attributes the time that the leader spent on an entry to the entry's first key, if the
 // entry was sampled or slow.
 func (m *machine) recordTime(entry []byte, took time.Duration, sampled bool) {
-	sampler := &m.sampler
+	countdown := &m.countdown
 	if took >= crosspartition.SlowRequest {
-		sampler = new(crosspartition.Sampler)
+		countdown = new(keysample.Countdown)
 	} else if !sampled {
 		return
 	}
 	recorded := false
 	_ = m.p.set.Commands.EachKey(entry, func(key []byte) { // a malformed entry has already been reported
 		if !recorded {
-			m.p.set.RecordTime(sampler, key, took)
+			m.p.set.RecordTime(countdown, key, took)
 			recorded = true
 		}
 	})
