@@ -109,7 +109,7 @@ func (r *row) download(t *testing.T) (keys int) {
 	if !complete {
 		t.Fatalf("SYNC returned %.100q and %d more bytes, want a complete file", header, len(file))
 	}
-	reader, err := rdb.NewReader(strings.NewReader(file))
+	reader, err := rdb.NewReader(strings.NewReader(file), rdb.Options{})
 	must(t, err)
 	for reader.Next() {
 		keys++

@@ -24,7 +24,7 @@ import (
 // loadMetadata loads the search indexes and function libraries of an RDB file after its keys have
 // been loaded. It prints a notice for everything that it skips.
 func (a *app) loadMetadata(ctx context.Context, db *client.Client, file *rdb.Reader, l *loadFlags) error {
-	a.noteEach("left out: %s", file.LeftOut)
+	a.noteEach("left out: %s", file.Metadata().LeftOut)
 	meta := metadata.FromRDB(file)
 	if l.reader.OnlyDatabase {
 		a.noteEach("left out: %s, because -n selects only the keys of one database", meta.All())

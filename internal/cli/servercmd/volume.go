@@ -252,11 +252,11 @@ func (v *volume) checkSnapshot(files map[string]fs.FileInfo) error {
 	if f, err := os.Open(v.snapshot()); err == nil { // the import reports errors
 		defer f.Close()
 		const headerBytes = 1 << 20 // the first value may be too large for memory
-		if r, err := rdb.NewReader(io.NewSectionReader(f, 0, headerBytes)); err == nil {
+		if r, err := rdb.NewReader(io.NewSectionReader(f, 0, headerBytes), rdb.Options{}); err == nil {
 			// Advancing to the first key parses the header fields, including SavedAt. If the time
 			// is unknown, every append-only file counts as newer.
 			r.Next()
-			savedAt = time.Unix(r.SavedAt, 0)
+			savedAt = time.Unix(r.Header().SavedAt, 0)
 		}
 		// An export has no timestamp, and Redis was not running while it was written.
 		if info := files[v.snapshot()]; info != nil && rdb.IsExport(f) {

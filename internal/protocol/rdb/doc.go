@@ -5,8 +5,8 @@
 //	payload := rdb.Dump(&rdb.Value{Type: rdb.Set, Elements: []rdb.Element{{Key: []byte("a")}}})
 //	value, err := rdb.Restore(payload)
 //
-//	r, err := rdb.NewReader(file)
-//	for r.Next() { … r.Key, r.Value … }
+//	r, err := rdb.NewReader(file, rdb.Options{})
+//	for r.Next() { … r.Entry().Key, r.Value … }
 //
 // # File format
 //

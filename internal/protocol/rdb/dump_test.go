@@ -248,7 +248,7 @@ func writeEntries(t *testing.T, w *Writer, entries ...fileEntry) {
 
 func openFile(t *testing.T, file []byte) *Reader {
 	t.Helper()
-	r, err := NewReader(bytes.NewReader(file))
+	r, err := NewReader(bytes.NewReader(file), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -260,8 +260,8 @@ func checkNextEntry(t *testing.T, r *Reader, want fileEntry) {
 	if !r.Next() {
 		t.Fatalf("Next() = false before key %s, with error %v; want true", want.key, r.Err())
 	}
-	if r.Database != want.database || string(r.Key) != want.key || r.ExpireAt != want.expireAt {
-		t.Errorf("got database %d, key %s and expiry %d, want %+v", r.Database, r.Key, r.ExpireAt, want)
+	if r.Entry().Database != want.database || string(r.Entry().Key) != want.key || r.Entry().ExpireAt != want.expireAt {
+		t.Errorf("got database %d, key %s and expiry %d, want %+v", r.Entry().Database, r.Entry().Key, r.Entry().ExpireAt, want)
 	}
 	v, err := r.Value()
 	if err != nil {
@@ -274,7 +274,7 @@ func checkNextEntry(t *testing.T, r *Reader, want fileEntry) {
 
 // readToEnd reads a whole file and returns the first error.
 func readToEnd(file []byte) error {
-	r, err := NewReader(bytes.NewReader(file))
+	r, err := NewReader(bytes.NewReader(file), Options{})
 	if err != nil {
 		return err
 	}
@@ -299,7 +299,7 @@ func TestFile_RoundTrip(t *testing.T) {
 		for _, e := range entries {
 			checkNextEntry(t, r, e)
 			// Adding a trailer to Raw must yield a valid DUMP payload.
-			mustRestore(t, Seal(bytes.Clone(r.Raw), timesVersion), formatValue(e.value))
+			mustRestore(t, Seal(bytes.Clone(r.Entry().Raw), timesVersion), formatValue(e.value))
 		}
 		if more := r.Next(); more || r.Err() != nil {
 			t.Errorf("after the last key, Next() = %v with error %v, want false and no error", more, r.Err())
@@ -312,8 +312,8 @@ func TestFile_RoundTrip(t *testing.T) {
 		writeEntries(t, NewValkeyWriter(&written), hash)
 		r := openFile(t, written.Bytes())
 		checkNextEntry(t, r, hash)
-		if !r.Valkey || r.Raw[0] != codeHashValkey {
-			t.Errorf("got Valkey = %v and type code %d, want true and %d", r.Valkey, r.Raw[0], codeHashValkey)
+		if !r.Header().Valkey || r.Entry().Raw[0] != codeHashValkey {
+			t.Errorf("got Valkey = %v and type code %d, want true and %d", r.Header().Valkey, r.Entry().Raw[0], codeHashValkey)
 		}
 	})
 

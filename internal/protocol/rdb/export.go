@@ -47,7 +47,7 @@ const (
 )
 
 // AddOrigin records the origin of the file, and must be the first call. The origin is returned in
-// Reader.Origin. Redis and Valkey skip it.
+// Header.Origin. Redis and Valkey skip it.
 func (w *Writer) AddOrigin(o Origin) {
 	text := fmt.Appendf(nil, originFormat, o.Cluster, o.UnixMs)
 	w.write(appendText(appendText([]byte{opAux}, []byte(originAux)), text))
@@ -57,7 +57,7 @@ func (w *Writer) AddOrigin(o Origin) {
 const positionAux = "vegadb-position"
 
 // AddPosition records, before the first key, which of a node's writes the file is known to include.
-// The text is returned in Reader.Position. Redis and Valkey skip it.
+// The text is returned in Header.Position. Redis and Valkey skip it.
 func (w *Writer) AddPosition(position string) {
 	w.write(appendText(appendText([]byte{opAux}, []byte(positionAux)), []byte(position)))
 }
@@ -66,7 +66,7 @@ func (w *Writer) AddPosition(position string) {
 const versionsAux = "vegadb-versions"
 
 // AddVersions records how far the cluster's key versions had advanced, so that an import can
-// continue above them. The text is returned in Reader.Versions. Redis and Valkey skip it.
+// continue above them. The text is returned in Metadata.VersionMark. Redis and Valkey skip it.
 func (w *Writer) AddVersions(mark string) {
 	w.write(appendText(appendText([]byte{opAux}, []byte(versionsAux)), []byte(mark)))
 }

@@ -63,21 +63,12 @@ func IsCompressed(head []byte) bool { return bytes.HasPrefix(head, []byte("VCS\x
 var ErrImporting = errors.New("the server was importing slots, so the file contains only some of their " +
 	"keys: save again after the migration has finished")
 
-// A Reader reads a Redis or Valkey snapshot (RDB) file one key at a time. After the signature, a
-// file is a sequence of records. Each starts with one byte, which is either a type code followed by
-// a key and its value, or one of the opcodes above. The Reader finds the extent of each value
-// without decoding it; call Value to decode.
-//
-//	for r.Next() {
-//		value, err := r.Value()
-//		fmt.Println(r.Key, value.Type)
-//	}
-//	if r.Err() != nil { … }
-type Reader struct {
+// A Header holds the facts that precede the keys of a file.
+type Header struct {
 	// SavedAt is the time at which the server started writing the file, in Unix seconds, or 0 if
 	// unknown. It is set by the first call to Next.
 	SavedAt int64
-	// Origin is the argument of Writer.AddOrigin, if any. It is set by the first call to Next.
+	// Origin is the argument of Writer.AddOrigin, if any.
 	Origin Origin
 	// Position is the argument of Writer.AddPosition, if any. It is set by the first call to Next.
 	Position string
@@ -85,42 +76,68 @@ type Reader struct {
 	// snapshot. It is set by the first call to Next.
 	StreamDatabase int
 
-	// The following fields describe the current key after Next has returned true.
-	Key      []byte // valid until the next call to Next
+	FormatVersion int
+	Valkey        bool // the file was written by Valkey
+}
+
+// An Entry is a key with its encoded value, or with one part of the value.
+type Entry struct {
+	Key      []byte
 	Database int
 	ExpireAt int64  // Unix milliseconds, or 0 if the key does not expire
-	Raw      []byte // type code and encoded value; valid until the next call to Next
+	Raw      []byte // type code and encoded value
 	Offset   int64  // file offset at which the key's record starts
 	// A server with an LRU policy records the seconds since each key's last use, and one with an LFU
 	// policy records a logarithmic count of its uses. Both are -1 if the file does not have them.
 	Idle, Frequency int
+	// Part numbers the parts of a value from 1, and is 0 for a value that is returned whole.
+	Part int
+}
 
+// Metadata is the information that a file holds between and after its keys.
+type Metadata struct {
+	// Keys is the approximate number of keys, according to the size hints.
+	Keys uint64
+	// Libraries holds the source code of the function libraries.
+	Libraries [][]byte
+	// Indexes holds each database's search index definitions, or nil if there are none. Only files
+	// written by VegaDB contain them; see Writer.AddIndexes.
+	Indexes map[int][]byte
+	// VersionMark is the argument of Writer.AddVersions.
+	VersionMark string
+	// LeftOut describes the module data outside of keys that has been skipped, including each Redis
+	// search index by name.
+	LeftOut []string
+}
+
+// Options limit the memory that a Reader uses. The zero value sets no limits.
+type Options struct {
 	// If PartBytes is not 0, Next returns any larger list, set, sorted set, hash or stream in parts
 	// of about this size. Each part contains the next run of elements, and is decoded with
-	// Restorer.Part. Part numbers the parts from 1, and is 0 for a value that is returned whole.
+	// Restorer.Part.
 	PartBytes int
-	Part      int
-	// Admit, if not nil, is called before the value buffer grows, with the combined size of the old
-	// and the new buffer. If it returns an error, reading stops.
-	Admit func(bytes int64) error
+	// Admit, if not nil, is called before the buffer grows for the record at offset, with the combined
+	// size of the old and the new buffer. If it returns an error, reading stops.
+	Admit func(bytes, offset int64) error
 	// If KeepBytes is not 0, a larger buffer is released instead of being reused for the next value.
 	KeepBytes int64
+}
 
-	// Keys is the approximate number of keys, according to the size hints read so far.
-	Keys uint64
-	// Libraries holds the source code of the function libraries read so far.
-	Libraries [][]byte
-	// Indexes holds each database's search index definitions, or nil if none have been read. Only
-	// files written by VegaDB contain them; see Writer.AddIndexes.
-	Indexes map[int][]byte
-	// Versions is the argument of Writer.AddVersions, once it has been read.
-	Versions string
-	// LeftOut describes the module data outside of keys that has been skipped so far, including
-	// each Redis search index by name.
-	LeftOut []string
-
-	Version int
-	Valkey  bool // the file was written by Valkey
+// A Reader reads a Redis or Valkey snapshot (RDB) file one key at a time. After the signature, a
+// file is a sequence of records. Each starts with one byte, which is either a type code followed by
+// a key and its value, or one of the opcodes above. The Reader finds the extent of each value
+// without decoding it; call Value to decode.
+//
+//	for r.Next() {
+//		value, err := r.Value()
+//		fmt.Println(r.Entry().Key, value.Type)
+//	}
+//	if r.Err() != nil { … }
+type Reader struct {
+	options  Options
+	header   Header
+	entry    Entry
+	metadata Metadata
 
 	in        io.Reader
 	buf       []byte // input that is still needed; d.b is its unread tail
@@ -135,7 +152,7 @@ type Reader struct {
 
 // NewReader reads the file's signature and returns a Reader. The Reader may read past the end of
 // the snapshot; see Rest.
-func NewReader(in io.Reader) (*Reader, error) {
+func NewReader(in io.Reader, o Options) (*Reader, error) {
 	r := &Reader{in: in}
 	r.d.more = r.more
 	head := r.d.take(9)
@@ -157,17 +174,28 @@ func NewReader(in io.Reader) (*Reader, error) {
 	case (!redis && !valkey) || err != nil:
 		return nil, fmt.Errorf("not a snapshot file from Redis or Valkey: it begins with %q", head)
 	}
-	r.Version = version
-	r.Valkey = valkey
+	r.header.FormatVersion = version
+	r.header.Valkey = valkey
+	r.options = o // only now, because the first buffer needs no admission
 	return r, nil
 }
 
+// Header returns the file's header, which is complete after the first call to Next.
+func (r *Reader) Header() Header { return r.header }
+
+// Entry returns the current entry after Next has returned true. The entry and its slices are valid
+// until the next call to Next, and must not be modified.
+func (r *Reader) Entry() *Entry { return &r.entry }
+
+// Metadata returns the metadata that has been read so far.
+func (r *Reader) Metadata() Metadata { return r.metadata }
+
 // isNewer reports whether the file's format version is newer than any that this package knows.
 func (r *Reader) isNewer() bool {
-	if r.Valkey {
-		return r.Version > newestValkey
+	if r.header.Valkey {
+		return r.header.FormatVersion > newestValkey
 	}
-	return r.Version > newestRedis
+	return r.header.FormatVersion > newestRedis
 }
 
 // Warning returns a message for the user if the file's format version is newer than this package
@@ -177,14 +205,14 @@ func (r *Reader) Warning() string {
 		return ""
 	}
 	return fmt.Sprintf("the snapshot has version %d of the format, which is newer than VegaDB supports; "+
-		"it was accepted because all its records are known and its checksum is correct", r.Version)
+		"it was accepted because all its records are known and its checksum is correct", r.header.FormatVersion)
 }
 
 // unsupported returns the error for a record that the reader cannot skip, because it does not know
 // the record's layout.
 func (r *Reader) unsupported(code uint8) error {
 	usesTemplate := code == opHashTemplate || (code >= codeFirstCompactHash && code <= codeLastCompactHash)
-	return UnsupportedError{Code: code, valkey: r.Valkey, compactHash: usesTemplate && !r.Valkey}
+	return UnsupportedError{Code: code, valkey: r.header.Valkey, compactHash: usesTemplate && !r.header.Valkey}
 }
 
 // readBytes is the maximum size of a single read from the input.
@@ -197,7 +225,7 @@ func (r *Reader) more(n uint64) error {
 		r.sum = checksum(r.sum, r.buf[:r.begin])
 		r.bufOffset += int64(r.begin)
 		r.buf = r.buf[:copy(r.buf, r.buf[r.begin:])]
-		if r.KeepBytes > 0 && int64(cap(r.buf)) > r.KeepBytes {
+		if r.options.KeepBytes > 0 && int64(cap(r.buf)) > r.options.KeepBytes {
 			r.buf = bytes.Clone(r.buf)
 			r.d.b = nil // refers to the old buffer until it is set below
 		}
@@ -231,9 +259,9 @@ func (r *Reader) growIfFull(needed int64) error {
 		return nil
 	}
 	size := int64(max(2*len(r.buf), readBytes))
-	if r.Admit != nil {
+	if r.options.Admit != nil {
 		size = max(needed, int64(len(r.buf))*5/4) + readBytes
-		if err := r.Admit(size + int64(len(r.buf))); err != nil {
+		if err := r.options.Admit(size+int64(len(r.buf)), r.entry.Offset); err != nil {
 			return err
 		}
 	}
@@ -305,29 +333,29 @@ func (r *Reader) Next() bool {
 	if r.parts.left > 0 && r.err == nil {
 		return r.nextPart()
 	}
-	r.Part = 0
-	r.ExpireAt = 0
-	r.Idle = -1
-	r.Frequency = -1
-	if r.Raw != nil {
+	r.entry.Part = 0
+	r.entry.ExpireAt = 0
+	r.entry.Idle = -1
+	r.entry.Frequency = -1
+	if r.entry.Raw != nil {
 		// Restore the byte that the type code overwrote, because the checksum covers it.
-		r.Raw[0] = r.savedByte
-		r.Raw = nil
+		r.entry.Raw[0] = r.savedByte
+		r.entry.Raw = nil
 	}
 	for r.err == nil {
 		r.begin = len(r.buf) - len(r.d.b)
-		r.Offset = r.at()
+		r.entry.Offset = r.at()
 		code := r.d.u8()
 		switch {
 		case r.d.err != nil:
 			return r.stop(r.size(), r.d.err)
 		case code < firstOpcode:
-			return r.entry(code)
+			return r.readEntry(code)
 		case code == opEnd:
 			return r.end()
 		}
 		if err := r.readRecord(code); err != nil {
-			return r.stop(r.Offset, err)
+			return r.stop(r.entry.Offset, err)
 		}
 	}
 	return false
@@ -336,14 +364,14 @@ func (r *Reader) Next() bool {
 // size returns the number of bytes read from the input so far.
 func (r *Reader) size() int64 { return r.bufOffset + int64(len(r.buf)) }
 
-// entry reads a key and finds the end of its value, without decoding the value.
-func (r *Reader) entry(code uint8) bool {
+// readEntry reads a key and finds the end of its value, without decoding the value.
+func (r *Reader) readEntry(code uint8) bool {
 	r.d.skipText()
 	// value is the value's offset within the record. It is relative because reading more input may
 	// move the buffer.
 	value := len(r.buf) - len(r.d.b) - r.begin
 	shape := shapeOf(code)
-	if code >= codeHashValkey && r.Valkey != (code == codeHashValkey) {
+	if code >= codeHashValkey && r.header.Valkey != (code == codeHashValkey) {
 		// From codeHashValkey up, Redis and Valkey assign different meanings to the codes. Treat
 		// the other server's codes as unknown.
 		shape = ""
@@ -351,7 +379,7 @@ func (r *Reader) entry(code uint8) bool {
 	head, item, tail, divisible := divideShape(shape)
 	// A Redis 6 stream cannot be read in parts, because its counters are computed from all of its
 	// entries.
-	inParts := divisible && r.PartBytes > 0 && code != codeStream
+	inParts := divisible && r.options.PartBytes > 0 && code != codeStream
 	if inParts {
 		r.d.skip(head)
 	} else {
@@ -364,7 +392,7 @@ func (r *Reader) entry(code uint8) bool {
 	all := r.buf[r.begin:]
 	// The encoded key lies between the type code and the value.
 	key := decoder{b: all[1:max(value, 1)], scratch: r.d.scratch[:0]}
-	r.Key = append(r.Key[:0], key.text()...)
+	r.entry.Key = append(r.entry.Key[:0], key.text()...)
 	r.d.scratch = key.scratch
 	if r.d.err != nil {
 		r.err = r.keyError(r.d.err)
@@ -375,19 +403,19 @@ func (r *Reader) entry(code uint8) bool {
 	}
 	// In the file, the key lies between the type code and the value. To make Raw contiguous without
 	// copying the value, temporarily overwrite the key's last byte with the type code.
-	r.Raw = all[value-1 : len(all)-len(r.d.b)]
-	r.savedByte = r.Raw[0]
-	r.Raw[0] = code
+	r.entry.Raw = all[value-1 : len(all)-len(r.d.b)]
+	r.savedByte = r.entry.Raw[0]
+	r.entry.Raw[0] = code
 	return true
 }
 
 // IsString reports whether the current value is a string.
-func (r *Reader) IsString() bool { return r.Raw[0] == codeString }
+func (r *Reader) IsString() bool { return r.entry.Raw[0] == codeString }
 
 // Text decodes the current value, which must be a string. The result is valid until the next call
 // to Next.
 func (r *Reader) Text() ([]byte, error) {
-	d := decoder{b: r.Raw[1:], scratch: r.d.scratch[:0]}
+	d := decoder{b: r.entry.Raw[1:], scratch: r.d.scratch[:0]}
 	text := d.text()
 	r.d.scratch = d.scratch
 	if d.err != nil {
@@ -400,23 +428,23 @@ func (r *Reader) Text() ([]byte, error) {
 // milliseconds, or 0 if nothing expires. If the value is corrupt, only the key's expiry time is
 // considered.
 func (r *Reader) Soonest() int64 {
-	if FieldsExpire(r.Raw) {
+	if FieldsExpire(r.entry.Raw) {
 		if v, err := r.Value(); err == nil {
-			return v.Soonest(r.ExpireAt)
+			return v.Soonest(r.entry.ExpireAt)
 		}
 	}
-	return r.ExpireAt
+	return r.entry.ExpireAt
 }
 
 func (r *Reader) keyError(err error) error {
-	return fmt.Errorf("at byte %d: key %.64q: %w", r.Offset, r.Key, err)
+	return fmt.Errorf("at byte %d: key %.64q: %w", r.entry.Offset, r.entry.Key, err)
 }
 
 // Value decodes the current value. The strings in the result may alias Raw.
 func (r *Reader) Value() (*Value, error) {
-	d := decoder{b: r.Raw[1:]}
+	d := decoder{b: r.entry.Raw[1:]}
 	v := new(Value)
-	if err := d.valueTo(v, r.Raw[0]); err != nil {
+	if err := d.valueTo(v, r.entry.Raw[0]); err != nil {
 		return nil, r.keyError(err)
 	}
 	return v, nil
@@ -436,35 +464,35 @@ func (r *Reader) readRecord(code uint8) error {
 		r.readIndexes(name, value)
 		switch name {
 		case "ctime":
-			r.SavedAt, _ = strconv.ParseInt(value, 10, 64)
+			r.header.SavedAt, _ = strconv.ParseInt(value, 10, 64)
 		case "repl-stream-db":
-			r.StreamDatabase, _ = strconv.Atoi(value)
-			r.StreamDatabase = max(r.StreamDatabase, 0) // -1 means that a SELECT comes first
+			r.header.StreamDatabase, _ = strconv.Atoi(value)
+			r.header.StreamDatabase = max(r.header.StreamDatabase, 0) // -1 means that a SELECT comes first
 		case originAux:
-			_, _ = fmt.Sscanf(value, originFormat, &r.Origin.Cluster, &r.Origin.UnixMs)
+			_, _ = fmt.Sscanf(value, originFormat, &r.header.Origin.Cluster, &r.header.Origin.UnixMs)
 		case positionAux:
-			r.Position = value
+			r.header.Position = value
 		case versionsAux:
-			r.Versions = value
+			r.metadata.VersionMark = value
 		}
 	case opDatabase:
-		r.Database = int(min(d.length(), math.MaxInt32))
+		r.entry.Database = int(min(d.length(), math.MaxInt32))
 	case opSizes:
 		// The second length, the number of expiring keys, is not needed.
-		r.Keys += d.length()
+		r.metadata.Keys += d.length()
 		d.length()
 	case opExpiryMs:
-		r.ExpireAt = int64(d.u64())
+		r.entry.ExpireAt = int64(d.u64())
 	case opExpirySecond:
 		if b := d.take(4); len(b) > 0 {
-			r.ExpireAt = int64(int32(le.Uint32(b))) * 1000
+			r.entry.ExpireAt = int64(int32(le.Uint32(b))) * 1000
 		}
 	case opIdle:
-		r.Idle = int(min(d.length(), math.MaxInt32))
+		r.entry.Idle = int(min(d.length(), math.MaxInt32))
 	case opFrequency:
-		r.Frequency = int(d.u8())
+		r.entry.Frequency = int(d.u8())
 	case opLibrary:
-		r.Libraries = append(r.Libraries, bytes.Clone(d.text()))
+		r.metadata.Libraries = append(r.metadata.Libraries, bytes.Clone(d.text()))
 	case opSlotInfo:
 		// The arguments of skip are layouts in the notation of shapes. This one is three lengths:
 		// the slot and two key counts.
@@ -474,10 +502,10 @@ func (r *Reader) readRecord(code uint8) error {
 			r.leaveOut("data of the module " + name)
 			d.skip("m")
 		} else if items := d.moduleItems(); d.err == nil {
-			r.LeftOut = append(r.LeftOut, describeIndexes(items)...)
+			r.metadata.LeftOut = append(r.metadata.LeftOut, describeIndexes(items)...)
 		}
 	case opSlotImport:
-		if r.Valkey {
+		if r.header.Valkey {
 			return ErrImporting
 		}
 		r.leaveOut("metadata that modules have added to keys")
@@ -488,12 +516,12 @@ func (r *Reader) readRecord(code uint8) error {
 	return d.err
 }
 
-// leaveOut adds a description of skipped data to r.LeftOut, unless it is a duplicate or the list is
+// leaveOut adds a description of skipped data to the metadata, unless it is a duplicate or the list is
 // full.
 func (r *Reader) leaveOut(what string) {
 	const maxLeftOut = 100
-	if len(r.LeftOut) < maxLeftOut && !slices.Contains(r.LeftOut, what) {
-		r.LeftOut = append(r.LeftOut, what)
+	if len(r.metadata.LeftOut) < maxLeftOut && !slices.Contains(r.metadata.LeftOut, what) {
+		r.metadata.LeftOut = append(r.metadata.LeftOut, what)
 	}
 }
 
@@ -501,7 +529,7 @@ func (r *Reader) leaveOut(what string) {
 // disabled. end always returns false, for Next to return.
 func (r *Reader) end() bool {
 	// Checksums were introduced in format version 5.
-	if r.Version < 5 {
+	if r.header.FormatVersion < 5 {
 		return false
 	}
 	// The checksum covers everything up to and including the opEnd byte at r.begin.

@@ -14,7 +14,7 @@ import (
 // describe reads a file and returns a summary: each key (as "database/name") or its decoding error,
 // then the skipped sections, and finally the file's error or warning.
 func describe(in io.Reader) string {
-	r, err := NewReader(in)
+	r, err := NewReader(in, Options{})
 	if err != nil {
 		return err.Error()
 	}
@@ -23,10 +23,10 @@ func describe(in io.Reader) string {
 		if _, err := r.Value(); err != nil {
 			parts = append(parts, err.Error())
 		} else {
-			parts = append(parts, fmt.Sprintf("%d/%s", r.Database, r.Key))
+			parts = append(parts, fmt.Sprintf("%d/%s", r.Entry().Database, r.Entry().Key))
 		}
 	}
-	if parts = append(parts, r.LeftOut...); r.Err() != nil {
+	if parts = append(parts, r.Metadata().LeftOut...); r.Err() != nil {
 		parts = append(parts, r.Err().Error())
 	} else if r.Warning() != "" {
 		parts = append(parts, r.Warning())
@@ -139,7 +139,7 @@ func TestWriter_CapsFieldExpiryOnlyForRedis(t *testing.T) {
 		if err := errors.Join(w.Add(0, []byte("h"), 0, hash), w.Close()); err != nil {
 			t.Fatal(err)
 		}
-		r, err := NewReader(&file)
+		r, err := NewReader(&file, Options{})
 		if err != nil || !r.Next() || r.Soonest() != want {
 			t.Errorf("reading the file back: want the field to expire at %d (NewReader error: %v)", want, err)
 		}

@@ -17,13 +17,13 @@ import "strings"
 // advances past data of a given shape.
 
 // partState tracks a Reader's progress through a value that it returns in parts. See
-// Reader.PartBytes.
+// Options.PartBytes.
 type partState struct {
 	head []byte // type code and any data before the item count
 	item string // shape of one item
 	tail string // shape of the data after the last item, such as a stream's groups
 	left uint64 // number of items remaining
-	raw  []byte // backing array for Reader.Raw
+	raw  []byte // backing array for Entry.Raw
 }
 
 // divideShape splits a shape at its first parenthesized group, and reports whether there is one.
@@ -53,7 +53,7 @@ func (r *Reader) nextPart() bool {
 	r.begin = len(r.buf) - len(r.d.b)
 	// Compressed strings count toward PartBytes at their decompressed size. r.at is the offset in
 	// the file, and r.d.saved is the number of bytes that decompression would add.
-	end := r.at() + r.d.saved + int64(r.PartBytes)
+	end := r.at() + r.d.saved + int64(r.options.PartBytes)
 	var items uint64
 	for ; items < p.left && r.at()+r.d.saved < end && r.d.err == nil; items++ {
 		r.d.skip(p.item)
@@ -67,11 +67,11 @@ func (r *Reader) nextPart() bool {
 	}
 	p.left -= items
 	// A value that fits in its first part is returned whole, with Part 0.
-	if r.Part > 0 || p.left > 0 {
-		r.Part++
+	if r.entry.Part > 0 || p.left > 0 {
+		r.entry.Part++
 	}
 	p.raw = appendLength(append(p.raw[:0], p.head...), items)
 	p.raw = append(p.raw, r.buf[r.begin:len(r.buf)-len(r.d.b)]...)
-	r.Raw = p.raw
+	r.entry.Raw = p.raw
 	return true
 }

@@ -29,7 +29,7 @@ func (w *Writer) AddIndexes(db int, definitions []byte) {
 	w.write(appendText(appendText([]byte{opAux}, name), definitions))
 }
 
-// readIndexes stores an auxiliary field in r.Indexes if it was written by AddIndexes.
+// readIndexes stores an auxiliary field in r.metadata.Indexes if it was written by AddIndexes.
 func (r *Reader) readIndexes(name, value string) {
 	number, found := strings.CutPrefix(name, indexesAux)
 	if !found {
@@ -40,13 +40,13 @@ func (r *Reader) readIndexes(name, value string) {
 		r.leaveOut("search indexes in an unknown format")
 		return
 	}
-	if r.Indexes == nil {
-		r.Indexes = map[int][]byte{}
+	if r.metadata.Indexes == nil {
+		r.metadata.Indexes = map[int][]byte{}
 	}
-	r.Indexes[int(db)] = []byte(value)
+	r.metadata.Indexes[int(db)] = []byte(value)
 }
 
-// describeIndexes returns a line for Reader.LeftOut for each index in the items of the searchModule
+// describeIndexes returns a line for Metadata.LeftOut for each index in the items of the searchModule
 // section.
 //
 // The section starts with two numbers: whether it precedes or follows the keys, and how many

@@ -137,13 +137,13 @@ func TestConvert_StreamsCollectionsOfAnySize(t *testing.T) {
 		// want. Whatever remains in want was lost or altered.
 		var file bytes.Buffer
 		convertTo(&file)
-		r, err := rdb.NewReader(&file)
+		r, err := rdb.NewReader(&file, rdb.Options{})
 		check(err)
 		for r.Next() {
-			v, err := new(rdb.Restorer).Value(r.Raw)
+			v, err := new(rdb.Restorer).Value(r.Entry().Raw)
 			check(err)
-			if bytes.Equal(restore(table, "copy", kind, v), want[string(r.Key)]) {
-				delete(want, string(r.Key))
+			if bytes.Equal(restore(table, "copy", kind, v), want[string(r.Entry().Key)]) {
+				delete(want, string(r.Entry().Key))
 			}
 		}
 		check(r.Err())

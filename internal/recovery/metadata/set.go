@@ -98,7 +98,10 @@ func (s *Set) Take(key, value []byte) bool {
 }
 
 // FromRDB returns the metadata of a snapshot file that has been read to its end.
-func FromRDB(r *rdb.Reader) Set { return Set{Libraries: r.Libraries, Indexes: r.Indexes} }
+func FromRDB(r *rdb.Reader) Set {
+	m := r.Metadata()
+	return Set{Libraries: m.Libraries, Indexes: m.Indexes}
+}
 
 // WriteRDB adds all of s to a snapshot file. Only VegaDB loads all of it: see UnknownToRedis.
 func (s *Set) WriteRDB(w *rdb.Writer) error {

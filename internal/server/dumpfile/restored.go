@@ -37,13 +37,13 @@ func readHeader(path string) (h header) {
 	}
 	defer file.Close()
 	const headerBytes = 256
-	r, err := rdb.NewReader(io.NewSectionReader(file, 0, headerBytes))
+	r, err := rdb.NewReader(io.NewSectionReader(file, 0, headerBytes), rdb.Options{})
 	if err != nil {
 		return h
 	}
 	r.Next() // parses the header fields
-	h.Origin = r.Origin
-	_, _ = fmt.Sscanf(r.Position, positionFormat, &h.node, &h.entries, &h.libraryRevision)
+	h.Origin = r.Header().Origin
+	_, _ = fmt.Sscanf(r.Header().Position, positionFormat, &h.node, &h.entries, &h.libraryRevision)
 	return h
 }
 

@@ -91,16 +91,16 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 // function libraries, and module data, which it records as omissions.
 func (f *Follower) finishSnapshot(snapshot *rdb.Reader) error {
 	// A source that is itself a replica relays its primary's stream, and sends no initial SELECT.
-	if err := checkDatabase(snapshot.StreamDatabase, f.databases); err != nil {
+	if err := checkDatabase(snapshot.Header().StreamDatabase, f.databases); err != nil {
 		return err
 	}
-	f.database = snapshot.StreamDatabase
+	f.database = snapshot.Header().StreamDatabase
 	f.selects = []selectRecord{{f.offset, f.database}}
-	for _, description := range snapshot.LeftOut {
+	for _, description := range snapshot.Metadata().LeftOut {
 		f.omitOther("%s", description)
 	}
 	var codes []string
-	for _, code := range snapshot.Libraries {
+	for _, code := range snapshot.Metadata().Libraries {
 		codes = append(codes, string(code))
 	}
 	// One primary's snapshot lacks the libraries of the rest of its cluster. Otherwise, a repair

@@ -73,7 +73,7 @@ func CommandsFollow(file io.ReaderAt, size int64) bool {
 	if err == nil && end[0] == 0xff && !bytes.HasSuffix(end[:], []byte("\r\n")) {
 		return false
 	}
-	r, err := rdb.NewReader(io.NewSectionReader(file, 0, size))
+	r, err := rdb.NewReader(io.NewSectionReader(file, 0, size), rdb.Options{})
 	if err != nil {
 		return false
 	}

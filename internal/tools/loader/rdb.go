@@ -32,7 +32,7 @@ func NewRDBReader(in io.Reader) *RDBReader { return &RDBReader{in: in} }
 // Read implements Reader.
 func (r *RDBReader) Read(out *Record) (err error) {
 	if r.File == nil {
-		r.File, err = rdb.NewReader(r.in)
+		r.File, err = rdb.NewReader(r.in, rdb.Options{})
 		if err != nil {
 			return err
 		}
@@ -47,18 +47,19 @@ func (r *RDBReader) Read(out *Record) (err error) {
 		}
 		return io.EOF
 	}
-	if err := database.CheckNumber(f.Database, cmp.Or(r.Databases, database.Max)); err != nil {
-		return fmt.Errorf("at byte %d: key %.64q: %w", f.Offset, f.Key, err)
+	e := f.Entry()
+	if err := database.CheckNumber(e.Database, cmp.Or(r.Databases, database.Max)); err != nil {
+		return fmt.Errorf("at byte %d: key %.64q: %w", e.Offset, e.Key, err)
 	}
-	r.key = database.AppendKey(r.key[:0], f.Database, f.Key)
-	*out = Record{Key: r.key, ExpireAt: f.ExpireAt, Offset: f.Offset, hasDatabase: true}
+	r.key = database.AppendKey(r.key[:0], e.Database, e.Key)
+	*out = Record{Key: r.key, ExpireAt: e.ExpireAt, Offset: e.Offset, hasDatabase: true}
 	if f.IsString() {
 		out.Value, err = f.Text()
 		return err
 	}
 	// Any other type is passed on without being decoded. Appending the RDB version and a checksum
 	// turns its raw bytes into a DUMP payload.
-	r.value = rdb.Seal(append(r.value[:0], f.Raw...), uint16(f.Version))
+	r.value = rdb.Seal(append(r.value[:0], e.Raw...), uint16(f.Header().FormatVersion))
 	out.Value = r.value
 	out.Typed = true
 	return nil

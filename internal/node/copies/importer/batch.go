@@ -36,7 +36,7 @@ type batchKey struct {
 	valueStart, valueEnd int   // offsets of the value; the key ends where the value begins
 	expireAt             int64 // in Unix milliseconds; 0 means no expiration
 	offset               int64 // position in the RDB file, for error messages
-	part                 int   // see rdb.Reader.Part
+	part                 int   // see rdb.Entry.Part
 	age                  int   // see ageOf
 }
 
@@ -53,12 +53,8 @@ const (
 func (i *importRun) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	// The batches of all partitions fill up at about the same time. The queue is large enough to
-	// hold them all, so that the reader can continue and no worker has to wait for it.
-	queueSize := len(i.tables) + 2*i.Workers
-	full := make(chan *valueBatch, queueSize)
-	// There are enough batches for one open batch per partition in addition to a full queue.
-	free := make(chan *valueBatch, len(i.tables)+queueSize)
+	full := make(chan *valueBatch, i.batchCount()-len(i.tables))
+	free := make(chan *valueBatch, i.batchCount())
 	for range cap(free) {
 		free <- &valueBatch{}
 	}
@@ -95,34 +91,30 @@ func (i *importRun) fillBatches(
 	free <-chan *valueBatch,
 ) (keys int, err error) {
 	open := make([]*valueBatch, len(i.tables))
-	maxBytes := i.memoryPerBatch(cap(free))
+	maxBytes := i.memoryPerBatch()
 	limit := min(batchBytes, openBytes/len(open), maxBytes)
 	direct := i.newWorker()
-	if i.Memory.Limit() > 0 {
-		r.PartBytes = maxBytes
-	}
-	r.Admit = func(bytes int64) error { return i.admitBuffer(bytes, size-r.Offset) }
-	r.KeepBytes = i.Memory.Budget().Headroom() / 2
 	var key []byte
 	for ctx.Err() == nil && r.Next() {
+		e := r.Entry()
 		if keys == 0 {
-			i.presize(min(r.Keys, uint64(size)/4)) // each key occupies at least 4 bytes
+			i.presize(min(r.Metadata().Keys, uint64(size)/4)) // each key occupies at least 4 bytes
 		}
 		// Under a memory limit, a large collection arrives in parts numbered from 1, and Part is 0
 		// for a whole value. Count each key only once.
-		if r.Part <= 1 {
+		if e.Part <= 1 {
 			keys++
 		}
-		if err := database.CheckNumber(r.Database, i.Databases); err != nil {
-			return 0, fmt.Errorf("at byte %d: key %.64q: %w", r.Offset, r.Key, err)
+		if err := database.CheckNumber(e.Database, i.Databases); err != nil {
+			return 0, fmt.Errorf("at byte %d: key %.64q: %w", e.Offset, e.Key, err)
 		}
-		key = database.AppendKey(key[:0], r.Database, r.Key)
+		key = database.AppendKey(key[:0], e.Database, e.Key)
 		p := i.Slots.Of(key)
 		// The reader stores the parts of a collection itself, because they must be applied in
 		// order. It also stores any value that exceeds the batch limit once decompressed (Expansion
 		// is the number of bytes that decompression adds).
-		if r.Part > 0 || int64(len(r.Raw))+r.Expansion() > int64(maxBytes) {
-			i.Progress(r.Offset, size)
+		if e.Part > 0 || int64(len(e.Raw))+r.Expansion() > int64(maxBytes) {
+			i.Progress(e.Offset, size)
 			if err := cmp.Or(direct.storeLarge(i.tables[p], key, r), i.fitLimit()); err != nil {
 				return 0, err
 			}
@@ -132,9 +124,9 @@ func (i *importRun) fillBatches(
 			open[p] = <-free
 			open[p].table = i.tables[p]
 		}
-		open[p].add(key, r)
+		open[p].add(key, e)
 		if len(open[p].bytes) >= limit {
-			i.Progress(r.Offset, size)
+			i.Progress(e.Offset, size)
 			full <- open[p]
 			open[p] = nil
 		}
@@ -147,14 +139,14 @@ func (i *importRun) fillBatches(
 	if err := r.Err(); err != nil {
 		return 0, err
 	}
-	return keys, direct.storeIndexes(r, keys == 0)
+	return keys, direct.storeIndexes(r.Metadata().Indexes, keys == 0)
 }
 
 // storeIndexes stores the search index definitions of a fully read file, each under the hidden
 // index key of its database. needsTables must be true if the file had no keys, in which case the
 // tables have not been created yet.
-func (w *worker) storeIndexes(r *rdb.Reader, needsTables bool) error {
-	for _, db := range slices.Sorted(maps.Keys(r.Indexes)) {
+func (w *worker) storeIndexes(indexes map[int][]byte, needsTables bool) error {
+	for _, db := range slices.Sorted(maps.Keys(indexes)) {
 		if err := database.CheckNumber(db, w.Databases); err != nil {
 			return fmt.Errorf("store the search indexes: %w", err)
 		}
@@ -164,7 +156,7 @@ func (w *worker) storeIndexes(r *rdb.Reader, needsTables bool) error {
 		}
 		key := database.IndexKey(db)
 		t := w.tables[w.Slots.Of(key)]
-		value := &rdb.Value{Text: r.Indexes[db]}
+		value := &rdb.Value{Text: indexes[db]}
 		if err := w.types.Store(t, t.Hash(key), key, value, store.Meta{Version: Index}, w.Now); err != nil {
 			return fmt.Errorf("store the search indexes of database %d: %w", db, err)
 		}
@@ -172,15 +164,32 @@ func (w *worker) storeIndexes(r *rdb.Reader, needsTables bool) error {
 	return nil
 }
 
+// batchCount returns the number of batches. Each partition has an open batch, and these fill up at
+// about the same time. The queue is large enough to hold them all, so that the reader can continue
+// and no worker has to wait for it.
+func (i *importRun) batchCount() int { return 2*len(i.tables) + 2*i.Workers }
+
+// readerOptions returns the memory limits for reading an RDB file of the given size.
+func (i *importRun) readerOptions(size int64) rdb.Options {
+	o := rdb.Options{
+		Admit:     func(bytes, offset int64) error { return i.admitBuffer(bytes, size-offset) },
+		KeepBytes: i.Memory.Budget().Headroom() / 2,
+	}
+	if i.Memory.Limit() > 0 {
+		o.PartBytes = i.memoryPerBatch()
+	}
+	return o
+}
+
 // memoryPerBatch returns the size limit for each batch, such that all batches together use 1/64 of
 // the memory limit. The result is at least 8 KiB, and is unbounded if there is no memory limit.
-func (i *importRun) memoryPerBatch(batches int) (bytes int) {
+func (i *importRun) memoryPerBatch() (bytes int) {
 	const share, minBytes = 64, 8 << 10
 	limit := i.Memory.Limit()
 	if limit == 0 {
 		return math.MaxInt
 	}
-	return max(int(limit/share)/batches, minBytes)
+	return max(int(limit/share)/i.batchCount(), minBytes)
 }
 
 // presize creates the tables, sized for the given total number of keys so that they do not have to
@@ -196,11 +205,11 @@ func (i *importRun) presize(keys uint64) {
 	}
 }
 
-// add appends key and the current value of r to the batch.
-func (b *valueBatch) add(key []byte, r *rdb.Reader) {
+// add appends key and the value of e to the batch.
+func (b *valueBatch) add(key []byte, e *rdb.Entry) {
 	b.bytes = append(b.bytes, key...)
-	k := batchKey{valueStart: len(b.bytes), expireAt: r.ExpireAt, offset: r.Offset, age: ageOf(r)}
-	b.bytes = append(b.bytes, r.Raw...)
+	k := batchKey{valueStart: len(b.bytes), expireAt: e.ExpireAt, offset: e.Offset, age: ageOf(e)}
+	b.bytes = append(b.bytes, e.Raw...)
 	k.valueEnd = len(b.bytes)
 	b.keys = append(b.keys, k)
 }

@@ -39,17 +39,17 @@ type largeValue struct {
 	skipped bool  // a part did not fit, so the import will fail
 }
 
-// ageOf converts the usage that the file records for the current key into an age for LRU or LFU
+// ageOf converts the usage that the file records for a key into an age for LRU or LFU
 // eviction. It returns -1 if the file records none.
-func ageOf(r *rdb.Reader) int {
+func ageOf(e *rdb.Entry) int {
 	// Redis's counter reaches this value after about a thousand uses. It starts at 5, so a key that
 	// was used once is as old as a new key under our own LFU policy.
 	const frequent = 17
 	switch {
-	case r.Idle >= 0:
-		return bits.Len(uint(r.Idle))
-	case r.Frequency >= 0:
-		return max(frequent-r.Frequency, 0)
+	case e.Idle >= 0:
+		return bits.Len(uint(e.Idle))
+	case e.Frequency >= 0:
+		return max(frequent-e.Frequency, 0)
 	}
 	return -1
 }
@@ -59,19 +59,20 @@ func ageOf(r *rdb.Reader) int {
 func (w *worker) storeLarge(t *store.Table, key []byte, r *rdb.Reader) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if r.Part <= 1 {
+	e := r.Entry()
+	if e.Part <= 1 {
 		w.large = largeValue{key: append(w.large.key[:0], key...)}
 	}
-	if command.Expired(r.ExpireAt, w.Now) {
+	if command.Expired(e.ExpireAt, w.Now) {
 		return nil
 	}
-	size := int64(len(r.Raw)) + r.Expansion()
+	size := int64(len(e.Raw)) + r.Expansion()
 	limit := w.Memory.Limit()
 	// A running cache accepts values of up to three quarters of its limit. The final size of a
 	// collection is unknown, so give up on it sooner.
 	isHuge := size > limit/4*3 || w.large.bytes > limit/4
 	crowdsOut := limit > 0 && isHuge && w.Memory.Data()+size > limit
-	evictable := w.Evictor.Covers(&store.Entry{ExpireAt: r.ExpireAt})
+	evictable := w.Evictor.Covers(&store.Entry{ExpireAt: e.ExpireAt})
 	// The value is in memory twice, in encoded and decoded form.
 	if evictable && !w.large.leftOut {
 		fits := !crowdsOut && w.reserve(2*size) // may evict the value's earlier parts
@@ -90,9 +91,9 @@ func (w *worker) storeLarge(t *store.Table, key []byte, r *rdb.Reader) error {
 		return w.checkLength(key, min(size, command.MaxValueBytes))
 	}
 	before := w.Memory.Data()
-	k := batchKey{expireAt: r.ExpireAt, offset: r.Offset, part: r.Part, age: ageOf(r)}
-	err := w.storeValue(t, hashedKey{key, t.Hash(key)}, k, r.Raw)
-	if r.Part == 0 {
+	k := batchKey{expireAt: e.ExpireAt, offset: e.Offset, part: e.Part, age: ageOf(e)}
+	err := w.storeValue(t, hashedKey{key, t.Hash(key)}, k, e.Raw)
+	if e.Part == 0 {
 		w.values = rdb.Restorer{} // it would keep the value's buffers alive
 	}
 	w.large.bytes += w.Memory.Data() - before

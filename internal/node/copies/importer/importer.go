@@ -100,7 +100,7 @@ func (i *importRun) readRDB(ctx context.Context, src *Source) (keys int, err err
 		in = io.NewSectionReader(f, 0, size)
 	}
 	const advice = "%w; replace the file with an intact snapshot, or move it away to start without its data"
-	r, err := rdb.NewReader(in)
+	r, err := rdb.NewReader(in, i.readerOptions(size))
 	if errors.Is(err, rdb.ErrCompressed) { // the file is intact, and the error has its own advice
 		return 0, err
 	}
@@ -123,15 +123,14 @@ func (i *importRun) readRDB(ctx context.Context, src *Source) (keys int, err err
 	if warning := r.Warning(); warning != "" {
 		i.Logger.Warn(warning, "file", i.Name)
 	}
-	// LeftOut describes the contents of the file that the reader skipped.
-	for _, what := range r.LeftOut {
+	for _, what := range r.Metadata().LeftOut {
 		i.Logger.Warn("not imported", "file", i.Name, "what", what)
 	}
 	if i.leftOut > 0 {
 		i.Logger.Warn("left out evictable keys that do not fit in the memory limit", "file", i.Name,
 			"left_out", i.leftOut, "memory_limit", i.Memory.Limit())
 	}
-	src.Libraries = r.Libraries
-	src.Versions, err = wire.ParseVersionMark(r.Versions)
+	src.Libraries = r.Metadata().Libraries
+	src.Versions, err = wire.ParseVersionMark(r.Metadata().VersionMark)
 	return keys - i.leftOut, err
 }
