@@ -21,15 +21,15 @@ import (
 
 // serveAdmin handles an ADMIN request. Admin operations can be slow, so it runs in the background
 // and does not block other requests on the connection.
-func serveAdmin(s *frontEnd, req *wire.Request) error {
+func serveAdmin(s *frontEnd, req *wire.Request) (outcome, error) {
 	if len(req.Body) > wire.MaxAdminRequest {
-		return wire.ErrAdminTooLarge
+		return finished, wire.ErrAdminTooLarge
 	}
 	// The body points into the input buffer, which is reused before the background work finishes.
 	body := bytes.Clone(req.Body)
 	user := s.conn.Login.CurrentUser()
 	if user == nil {
-		return request.ErrUserRemoved
+		return finished, request.ErrUserRemoved
 	}
 	// The reply may contain key names, which are removed unless the user may list all keys (the
 	// empty prefix).
@@ -60,7 +60,7 @@ func serveAdmin(s *frontEnd, req *wire.Request) error {
 			}
 		}
 	}
-	return nil
+	return deferred, nil
 }
 
 // isTop reports whether req is the admin operation "top", which checks its own permissions.
@@ -94,17 +94,17 @@ func servedByProxy(req *wire.Request) bool {
 // serveRouter handles a ROUTER request. A router, which is a proxy process that stores no data,
 // sends it as a long poll to receive the commands that must run on every server, such as SCRIPT
 // KILL.
-func serveRouter(s *frontEnd, req *wire.Request) error {
+func serveRouter(s *frontEnd, req *wire.Request) (outcome, error) {
 	var poll wire.RouterPoll
 	if err := json.Unmarshal(req.Body, &poll); err != nil {
-		return wire.NewError(wire.InvalidArgument, "invalid body in ROUTER request: "+err.Error())
+		return finished, wire.NewError(wire.InvalidArgument, "invalid body in ROUTER request: "+err.Error())
 	}
 	pending := s.async(func(ctx context.Context, w *resp.Writer) (err error) {
 		w.Buf, err = s.service.broadcaster.ServeRouterPoll(ctx, s.conn, &poll)
 		return err
 	})
 	pending.Reply.Waited = true // a long poll's duration does not count as latency
-	return nil
+	return deferred, nil
 }
 
 // serveStats handles a STATS request by replying with this server's statistics as JSON.
@@ -122,18 +122,18 @@ func serveStats(s *frontEnd, req *wire.Request) error {
 
 // serveSnapshot starts a snapshot. It replies immediately unless the client has asked to wait for
 // the snapshot to finish.
-func serveSnapshot(s *frontEnd, req *wire.Request) error {
+func serveSnapshot(s *frontEnd, req *wire.Request) (outcome, error) {
 	if err := wire.CheckEmpty(req.Body); err != nil {
-		return err
+		return finished, err
 	}
 	finish, err := s.shared.Local.Snapshots.Start()
 	if err != nil {
-		return err
+		return finished, err
 	}
 	if req.OpFlags&wire.SnapshotWait == 0 {
 		s.writeReply(nil)
-		return nil
+		return finished, nil
 	}
 	s.async(func(ctx context.Context, _ *resp.Writer) error { return finish(ctx) })
-	return nil
+	return deferred, nil
 }

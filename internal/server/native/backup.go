@@ -38,10 +38,10 @@ var errPartitionUnknown = wire.NewError(wire.Unavailable, "this node has not lea
 // requests, which share a token and each read one piece of the partition's backup file. The work
 // runs on a separate goroutine, because the request may have to write a partition to disk and
 // because reads are rate-limited.
-func serveBackup(s *frontEnd, req *wire.Request) error {
+func serveBackup(s *frontEnd, req *wire.Request) (outcome, error) {
 	var body wire.BackupBody
 	if err := body.Decode(req.OpFlags, req.Body); err != nil {
-		return err
+		return finished, err
 	}
 	partitions := s.shared.PartitionCount()
 	backUp := s.service.backUp
@@ -54,11 +54,11 @@ func serveBackup(s *frontEnd, req *wire.Request) error {
 	// checks.
 	switch excess := int(body.Partition) - partitions; {
 	case excess >= 0 && excess < 2 && s.shared.HasProxy():
-		return errPartitionUnknown
+		return finished, errPartitionUnknown
 	case excess >= 0:
-		return errNoPartition
+		return finished, errNoPartition
 	case s.backups >= backupsPerSession:
-		return wire.Errorf(wire.Busy, "a connection may have at most %d BACKUP requests in progress; "+
+		return finished, wire.Errorf(wire.Busy, "a connection may have at most %d BACKUP requests in progress; "+
 			"wait for a reply",
 			backupsPerSession)
 	}
@@ -99,7 +99,7 @@ func serveBackup(s *frontEnd, req *wire.Request) error {
 			pending.Reply.Head.Status = wire.NotFound
 		}
 	}
-	return nil
+	return deferred, nil
 }
 
 // backUp executes one BACKUP request and writes the reply body to w. The flags select the step of

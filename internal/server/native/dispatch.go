@@ -88,8 +88,6 @@ func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 	// Save the request ID and the other details that are needed to build the reply.
 	s.id = s.identify(req)
 	s.calls = &conn.Meter.Traffic.Native[req.Op]
-	s.rejected = false
-	pending := conn.Queue.Open
 	// Native replies may overtake each other. EndUnorderedReply, below, reports whether this one is
 	// held back until the log is synced.
 	start, until := conn.BeginUnorderedReply()
@@ -99,16 +97,16 @@ func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 	if err == nil && req.Op != wire.OpExchange { // exchange reserves its own memory
 		err = s.reserveForRequest(req)
 	}
+	result := finished
 	if err == nil {
-		err = s.serveOp(req)
+		result, err = s.serveOp(req)
 	}
 	if err != nil && s.awaitMemory(frame, err) {
+		result = deferred
 		err = nil
 	}
-	// Queue.Open counts the deferred replies. If it is unchanged, this request has already
-	// finished.
-	if conn.Queue.Open == pending && !s.rejected {
-		conn.Meter.Batch.Count(s.calls) // a deferred reply is counted when it completes
+	if result == finished {
+		conn.Meter.Batch.Count(s.calls)
 	}
 	if err != nil {
 		s.writeFailure(&s.id, err)
@@ -162,9 +160,22 @@ func isForOperators(op wire.Op) bool {
 	return op == wire.OpPing || op == wire.OpStats || op == wire.OpTopology || op == wire.OpAdmin
 }
 
+// An outcome says what became of a request, and therefore when it counts as a call.
+type outcome uint8
+
+const (
+	// finished means that the request has succeeded or failed. It counts immediately.
+	finished outcome = iota
+	// deferred means that a pending reply has taken over. The request counts when that completes.
+	deferred
+	// rejected means that the backend did not admit the request's command. As in RESP, the command
+	// counts as an error, but not as a call.
+	rejected
+)
+
 // serveOp dispatches a request to the handler for its operation. If the handler returns an error,
 // the caller writes the error reply.
-func (s *frontEnd) serveOp(req *wire.Request) error {
+func (s *frontEnd) serveOp(req *wire.Request) (outcome, error) {
 	s.auditOp(req)
 	switch req.Op {
 	case wire.OpGet, wire.OpPut, wire.OpDelete, wire.OpIncrement, wire.OpExpire, wire.OpPersist:
@@ -179,20 +190,19 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 		s.conn.Login.RecordFlush(req.Op.String())
 		return s.serveQuery(req)
 	case wire.OpPing:
-		s.servePing(req)
-		return nil
+		return s.servePing(req), nil
 	case wire.OpStats:
 		if req.OpFlags&wire.StatsOfNodes != 0 && s.conn.Ready && !s.conn.Login.Early && s.conn.UsesProxy() {
 			return s.serveQuery(req)
 		}
-		return serveStats(s, req)
+		return finished, serveStats(s, req)
 	case wire.OpTopology:
-		return serveTopology(s, req)
+		return finished, serveTopology(s, req)
 	case wire.OpPublish:
 		return s.publish(req)
 	}
 	if s.conn.UsesProxy() && !servedByProxy(req) {
-		return errNodeOnly
+		return finished, errNodeOnly
 	}
 	switch req.Op {
 	case wire.OpSnapshot:
@@ -208,7 +218,7 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 	case wire.OpForward:
 		return s.serveForward(req)
 	}
-	return wire.ErrUnknownOp
+	return finished, wire.ErrUnknownOp
 }
 
 // errNodeOnly rejects snapshot, backup and admin requests on proxied connections, which present the
@@ -284,14 +294,14 @@ func (s *frontEnd) decodeForPrefetch(op *request.Op, frame []byte) {
 	}
 }
 
-// servePing echoes the request body. If a bulk job (a long-running command on a large amount of
-// data) may be delaying requests on this node, the reply also tells proxies how much longer than
-// usual to wait. A PING with a session acknowledges that session's replies.
-func (s *frontEnd) servePing(req *wire.Request) {
+// servePing echoes the request body. If a bulk job may be delaying requests on this node, the reply
+// also tells proxies how much longer than usual to wait. A PING with a session acknowledges that
+// session's replies.
+func (s *frontEnd) servePing(req *wire.Request) outcome {
 	if req.Flags&wire.FlagSession != 0 && s.conn.Ready && !s.conn.Login.Early {
 		if s.conn.UsesProxy() {
 			s.forwardAcknowledgment(req)
-			return
+			return deferred
 		}
 		if s.shared.HasNode() {
 			s.shared.Local.Memory.Acknowledge(req.Session, req.Acknowledged)
@@ -307,6 +317,7 @@ func (s *frontEnd) servePing(req *wire.Request) {
 	start := len(s.out.Buf)
 	s.out.Buf = append(s.out.Buf, req.Body...)
 	s.finishFrame(&s.id, &head, start)
+	return finished
 }
 
 // forwardAcknowledgment sends a PING with a session to all nodes, because the proxy does not know
