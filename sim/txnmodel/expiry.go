@@ -43,23 +43,29 @@ func (m *model) propose(s *state, n, p int) bool {
 	return true
 }
 
-// mayExpire reports whether key k of part may expire now. With the shortcuts that let a PREPARE ignore
-// the expiry, it also saves the key for validates.
-func (m *model) mayExpire(part *partition, k int) bool {
-	if part.proposed != 0 && m.shortcut != expireWhileProposed {
-		return false
-	}
+// mayExpire reports whether a key of part may expire now.
+func (m *model) mayExpire(part *partition) bool {
+	return part.proposed == 0 || m.shortcut == expireWhileProposed
+}
+
+// saveExpired saves key k of part, which is about to expire, if a shortcut lets a PREPARE ignore the
+// expiry.
+func (m *model) saveExpired(part *partition, k int) {
 	if part.proposed != 0 || m.shortcut == expiryAtStart {
 		part.expired[k] = part.data[k]
 	}
-	return true
+}
+
+// restoreExpired undoes the expiry of key k if saveExpired saved the value that batch copied. It has
+// no effect without a shortcut.
+func (part *partition) restoreExpired(batch *jobBatch, k int) {
+	if part.data[k].version == 0 && part.expired[k] == batch.copies[k] {
+		part.data[k] = part.expired[k]
+	}
 }
 
 // validates reports whether key k of part is unchanged since batch copied it.
 func (m *model) validates(part *partition, batch *jobBatch, k int) bool {
-	if part.data[k].version == 0 && part.expired[k] == batch.copies[k] {
-		part.data[k] = part.expired[k] // a no-op without a shortcut
-	}
 	early := m.shortcut == commitEarly && batch.scheduled && m.expiring.has(k)
 	return early || part.data[k].version == batch.copies[k].version
 }

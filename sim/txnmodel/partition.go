@@ -134,7 +134,10 @@ func (m *model) prepare(s *state, n, p int) response {
 		valid = valid && batch.slotsIn[p]&^part.owns == 0
 	}
 	for k := range batch.keysIn[p].each {
-		valid = valid && m.validates(part, batch, k)
+		if valid {
+			part.restoreExpired(batch, k)
+			valid = m.validates(part, batch, k)
+		}
 	}
 	// Raise high even when voting no, so that a duplicate PREPARE cannot change the vote.
 	if valid || m.shortcut != forgetNo {

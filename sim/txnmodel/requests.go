@@ -44,8 +44,11 @@ func (m *model) local(s *state, i int, coin, lost bool) bool {
 	if t.missing != 0 || waits {
 		return false
 	}
-	if o.kind == expiry && !m.mayExpire(part, o.firstKey) {
-		return false
+	if o.kind == expiry {
+		if !m.mayExpire(part) {
+			return false
+		}
+		m.saveExpired(part, o.firstKey)
 	}
 	if o.kind == read && m.shortcut == checkBeforeRead && !s.called.has(i) {
 		s.call(i)

@@ -87,21 +87,23 @@ func (c sweepCase) load(ctx context.Context, b *bench, s *side) (round, error) {
 		return nil, err
 	}
 	// Pipeline the requests so that system calls do not dominate the cost of a cheap command. The
-	// pipeline grows until it takes a millisecond to execute.
+	// pipeline grows until it takes minPipelineTime to execute.
+	const minPipelineTime, maxPipeline = time.Millisecond, 64
 	pipeline := 1
 	measure := func() ([]sample, error) {
 		var requests int
 		var used time.Duration
-		start, err := s.cpuTime()
+		previous, err := s.cpuTime()
 		for used < b.roundTime/300 && err == nil {
 			sent, sendErr := data.send(conn, c.text, mathrand.IntN(elements), pipeline)
 			now, clockErr := s.cpuTime()
-			// now-start-used is the CPU time of the last pipeline alone.
-			if now-start-used < time.Millisecond {
-				pipeline = min(2*pipeline, 64)
+			lastPipeline := now - previous
+			if lastPipeline < minPipelineTime {
+				pipeline = min(2*pipeline, maxPipeline)
 			}
 			requests += sent
-			used = now - start
+			used += lastPipeline
+			previous = now
 			err = cmp.Or(sendErr, clockErr, ctx.Err())
 		}
 		return []sample{{cpu, used.Seconds() * 1e6 / float64(requests)}}, err
