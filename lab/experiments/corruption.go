@@ -5,18 +5,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// corruption returns the experiment on checksums, in which one bit flips in a node's log. The rows
+// corruption returns the [Experiment] on checksums, in which one bit flips in a node's log. The rows
 // of its table turn checksum verification on and off, and the columns select whether any replica
-// may serve the read or the latest value is required. Findings holds the expected result and its
-// explanation for each cell.
-//
-// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
-// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
-// settings that all cells of the table share, and Configure adjusts them for one cell.
-//
-// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
-// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
-// key. A run is legal if it violates none of VegaDB's guarantees.
+// may serve the read or the latest value is required.
 func corruption() *Experiment {
 	return &Experiment{
 		Number: 10, Slug: "10-damage", Topic: "Disk corruption and checksums",
@@ -57,23 +48,34 @@ func corruption() *Experiment {
 			o.Script = script("Ana 20 put list eggs: 12", "Ana 100 put weather rain",
 				"Ben 1500 get list"+[]string{" local", ""}[col]+" @2")
 		},
-		// Each finding lists the value that Ben reads, whether the run is legal, a short label, the
-		// tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
-				{"eggs: 12", true, "right", "good", "12. Node 2 fails to start.",
-					"The **checksum** for that part of the log does not match. Node 2 reports the file and " +
+				{
+					Found: "eggs: 12", Legal: true, Note: "right", Tone: Good,
+					Title: "12. Node 2 fails to start.",
+					Text: "The **checksum** for that part of the log does not match. Node 2 reports the file and " +
 						"the position, and stops. The other two nodes keep running, and Ben's app " +
-						"asks one of them, because it has no connection to node 2."},
-				{"eggs: 12", true, "right", "good", "12. Node 2 fails to start.",
-					"The other two nodes form a majority and keep running, which leaves time to repair node 2."},
+						"asks one of them, because it has no connection to node 2.",
+				},
+				{
+					Found: "eggs: 12", Legal: true, Note: "right", Tone: Good,
+					Title: "12. Node 2 fails to start.",
+					Text:  "The other two nodes form a majority and keep running, which leaves time to repair node 2.",
+				},
 			}, {
-				{"eggs: 13", false, "wrong", "bad", "13, and nobody notices.",
-					"Node 2 did not verify the data that it read from disk. From now on, two people can " +
-						"see different numbers in the same list."},
-				{"eggs: 12", false, "for now", "bad", "12, for now.", "The leader served the read, and its " +
-					"copy is correct. However, the copies differ, so the list will say 13 if node 2 ever " +
-					"becomes the leader."},
+				{
+					Found: "eggs: 13", Legal: false, Note: "wrong", Tone: Bad,
+					Title: "13, and nobody notices.",
+					Text: "Node 2 did not verify the data that it read from disk. From now on, two people can " +
+						"see different numbers in the same list.",
+				},
+				{
+					Found: "eggs: 12", Legal: false, Note: "for now", Tone: Bad,
+					Title: "12, for now.",
+					Text: "The leader served the read, and its " +
+						"copy is correct. However, the copies differ, so the list will say 13 if node 2 ever " +
+						"becomes the leader.",
+				},
 			},
 		},
 		Moral: "Disks occasionally return corrupt data without reporting an error. A **checksum** is a " +

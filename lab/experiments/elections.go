@@ -5,14 +5,7 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// This file defines two experiments on leader election. An experiment is an interactive lesson on a
-// web page. The reader predicts the outcome of a simulated cluster run, watches the run, and then
-// explores a table of variations. Run holds the settings that all cells of the table share, and
-// Configure adjusts them for one cell.
-//
-// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
-// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
-// key. A run is legal if it violates none of VegaDB's guarantees.
+// This file defines two experiments on leader election.
 
 // notes returns the simulator run that both election experiments share. Ana increments a counter
 // 170 times, at most once every 20 ms, so any period in which the cluster cannot serve her shows up
@@ -28,9 +21,9 @@ func notes() lab.Order {
 	}
 }
 
-// elections returns the experiment on terms and pre-vote, in which an isolated follower reconnects.
+// elections returns the [Experiment] on terms and pre-vote, in which an isolated follower reconnects.
 // The rows of its table turn pre-vote off and on, and the columns set how long the follower is
-// isolated. Findings holds the expected result and its explanation for each cell.
+// isolated.
 func elections() *Experiment {
 	return &Experiment{
 		Number: 6, Slug: "06-elections", Topic: "Elections and terms",
@@ -58,20 +51,30 @@ func elections() *Experiment {
 		},
 		Findings: [][]Finding{
 			{
-				// Each finding lists Ana's longest wait, whether the run is legal, a short label,
-				// the tone, a title and the explanation.
-				{"> 0.5 s", true, "wait", "bad", "Ana has to wait for an election.",
-					"While it was isolated, node 2 started a new **term**. When the leader saw the newer " +
-						"term, it had to step down, even though it was healthy."},
-				{"instantly", true, "no wait", "good", "Nobody notices.",
-					"A node waits at least half a second before it starts an election. Node 2 reconnected " +
-						"before that time was up."},
+				{
+					Found: "> 0.5 s", Legal: true, Note: "wait", Tone: Bad,
+					Title: "Ana has to wait for an election.",
+					Text: "While it was isolated, node 2 started a new **term**. When the leader saw the newer " +
+						"term, it had to step down, even though it was healthy.",
+				},
+				{
+					Found: "instantly", Legal: true, Note: "no wait", Tone: Good,
+					Title: "Nobody notices.",
+					Text: "A node waits at least half a second before it starts an election. Node 2 reconnected " +
+						"before that time was up.",
+				},
 			}, {
-				{"instantly", true, "no wait", "good", "Nobody notices.",
-					"Node 2 asked “would you vote for me?” and received no reply. It therefore stayed in " +
-						"its term, and rejoined as a follower that only had to catch up."},
-				{"instantly", true, "no wait", "good", "Nobody notices.",
-					"Node 2 reconnected before it had asked for any votes."},
+				{
+					Found: "instantly", Legal: true, Note: "no wait", Tone: Good,
+					Title: "Nobody notices.",
+					Text: "Node 2 asked “would you vote for me?” and received no reply. It therefore stayed in " +
+						"its term, and rejoined as a follower that only had to catch up.",
+				},
+				{
+					Found: "instantly", Legal: true, Note: "no wait", Tone: Good,
+					Title: "Nobody notices.",
+					Text:  "Node 2 reconnected before it had asked for any votes.",
+				},
 			},
 		},
 		Moral: "A **term** is a number that only increases. A leader steps down when it sees a newer term, " +
@@ -119,19 +122,30 @@ func partialPartition() *Experiment {
 		},
 		Findings: [][]Finding{
 			{
-				{"> 0.5 s", true, "wait", "bad",
-					"Node 1, until the cable is repaired. Then Ana has to wait.",
-					"Node 3 was still in contact with the leader, so it did not vote for node 2. But node " +
+				{
+					Found: "> 0.5 s", Legal: true, Note: "wait", Tone: Bad,
+					Title: "Node 1, until the cable is repaired. Then Ana has to wait.",
+					Text: "Node 3 was still in contact with the leader, so it did not vote for node 2. But node " +
 						"2 kept counting its **term** up, and the leader saw the higher term once the " +
-						"cable was repaired."},
-				{"instantly", true, "no wait", "good", "Node 1, the whole time.",
-					"Followers do not talk to each other, so neither of them notices the broken cable."},
+						"cable was repaired.",
+				},
+				{
+					Found: "instantly", Legal: true, Note: "no wait", Tone: Good,
+					Title: "Node 1, the whole time.",
+					Text:  "Followers do not talk to each other, so neither of them notices the broken cable.",
+				},
 			}, {
-				{"instantly", true, "no wait", "good", "Node 1, the whole time.",
-					"Node 2 asked node 3, “would you vote for me?” Node 3 was still in contact with the " +
-						"leader, and ignored the question."},
-				{"instantly", true, "no wait", "good", "Node 1, the whole time.",
-					"Followers do not talk to each other, so neither of them notices the broken cable."},
+				{
+					Found: "instantly", Legal: true, Note: "no wait", Tone: Good,
+					Title: "Node 1, the whole time.",
+					Text: "Node 2 asked node 3, “would you vote for me?” Node 3 was still in contact with the " +
+						"leader, and ignored the question.",
+				},
+				{
+					Found: "instantly", Legal: true, Note: "no wait", Tone: Good,
+					Title: "Node 1, the whole time.",
+					Text:  "Followers do not talk to each other, so neither of them notices the broken cable.",
+				},
 			},
 		},
 		Moral: "Nodes can disagree about whether the leader is up. Here, it is unreachable for node 2 and " +

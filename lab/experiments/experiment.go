@@ -33,7 +33,8 @@ type Experiment struct {
 	Read []Link   `json:"read"` // documentation and papers
 
 	// Run holds the settings that all cells share. Configure adjusts a copy of Run for one cell of
-	// the table.
+	// the table. The run's Script lists the operations, its Scenario lists the faults, and its Words
+	// supply the captions. Times are in simulated milliseconds.
 	Run       lab.Order                        `json:"-"`
 	Configure func(o *lab.Order, row, col int) `json:"-"`
 
@@ -55,12 +56,22 @@ const (
 // text assumes.
 type Finding struct {
 	Found string `json:"found"` // expected lab.Story.Found; see Fits
-	Legal bool   `json:"legal"` // expected lab.Verdict.Legal
+	Legal bool   `json:"legal"` // expected lab.Verdict.Legal: the run violates no guarantee
 	Note  string `json:"note"`  // short label below the value
-	Tone  string `json:"tone"`  // "good", "odd" (allowed but surprising) or "bad"
+	Tone  Tone   `json:"tone"`
 	Title string `json:"title"`
 	Text  string `json:"text"`
 }
+
+// Tone says how the page presents a finding.
+type Tone string
+
+// The possible tones.
+const (
+	Good Tone = "good"
+	Odd  Tone = "odd" // allowed but surprising
+	Bad  Tone = "bad"
+)
 
 // Fits reports whether found is the expected result. An expectation of the form "under 100" matches
 // any number from 1 to 99.

@@ -5,17 +5,8 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// fsync returns the experiment on durability, in which all nodes lose power after a write. The rows
-// of its table select the fsync policy, and the columns set when the power fails. Findings holds
-// the expected result and its explanation for each cell.
-//
-// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
-// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
-// settings that all cells of the table share, and Configure adjusts them for one cell.
-//
-// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
-// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
-// key. A run is legal if it violates none of VegaDB's guarantees.
+// fsync returns the [Experiment] on durability, in which all nodes lose power after a write. The rows
+// of its table select the fsync policy, and the columns set when the power fails.
 func fsync() *Experiment {
 	return &Experiment{
 		Number: 3, Slug: "03-fsync", Topic: "Durability and fsync",
@@ -50,25 +41,42 @@ func fsync() *Experiment {
 				{AtMs: []int64{1100, 3100}[col], ForMs: 500, What: "power", Node: "all"},
 			}
 		},
-		// Each finding lists the value that Ana reads, whether the run is legal, a short label, the
-		// tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
-				{"no note", false, "lost", "bad", "Gone, even though Ana was told “done”.",
-					"The note had reached every node, but all three had it only in memory."},
-				{"no note", false, "lost", "bad", "Still gone.",
-					"The operating system decides when to write to disk, and it may wait as long as half a minute."},
+				{
+					Found: "no note", Legal: false, Note: "lost", Tone: Bad,
+					Title: "Gone, even though Ana was told “done”.",
+					Text:  "The note had reached every node, but all three had it only in memory.",
+				},
+				{
+					Found: "no note", Legal: false, Note: "lost", Tone: Bad,
+					Title: "Still gone.",
+					Text:  "The operating system decides when to write to disk, and it may wait as long as half a minute.",
+				},
 			}, {
-				{"no note", false, "lost", "bad", "Gone. The power failed before the next fsync.",
-					"The log is synced to disk once a second. Anything written since the last sync is lost."},
-				{"milk", true, "there", "good", "There.", "The log had been synced by then, so the " +
-					"note was on disk."},
+				{
+					Found: "no note", Legal: false, Note: "lost", Tone: Bad,
+					Title: "Gone. The power failed before the next fsync.",
+					Text:  "The log is synced to disk once a second. Anything written since the last sync is lost.",
+				},
+				{
+					Found: "milk", Legal: true, Note: "there", Tone: Good,
+					Title: "There.",
+					Text: "The log had been synced by then, so the " +
+						"note was on disk.",
+				},
 			}, {
-				{"milk", true, "there", "good", "There.",
-					"Ana was told “done” slightly later, after two disks had the note. From then on, a " +
-						"power failure cannot lose it."},
-				{"milk", true, "there", "good", "There.",
-					"It does not matter when the power fails, because “done” means that the note is stored durably."},
+				{
+					Found: "milk", Legal: true, Note: "there", Tone: Good,
+					Title: "There.",
+					Text: "Ana was told “done” slightly later, after two disks had the note. From then on, a " +
+						"power failure cannot lose it.",
+				},
+				{
+					Found: "milk", Legal: true, Note: "there", Tone: Good,
+					Title: "There.",
+					Text:  "It does not matter when the power fails, because “done” means that the note is stored durably.",
+				},
 			},
 		},
 		Moral: "Data in memory is lost when the power fails. `fsync` waits until the data is on disk, " +

@@ -2,15 +2,12 @@ package experiments
 
 import "github.com/prakashpandey/vegadb/lab"
 
-// hashing returns the experiment on partition placement, which counts the partitions (shards of the
+// hashing returns the [Experiment] on partition placement, which counts the partitions (shards of the
 // key space) that move when a node joins. The rows of its table select the placement rule, and the
-// columns set the number of nodes. Findings holds the expected result and its explanation for each
-// cell.
+// columns set the number of nodes.
 //
-// An experiment is an interactive lesson on a web page. The reader predicts an outcome, watches it
-// unfold, and then explores a table of variations. Run holds the settings that all cells of the
-// table share, and Configure adjusts them for one cell. This experiment only computes placements
-// and simulates no cluster, so no guarantee can be violated and every run counts as legal.
+// This experiment only computes placements and simulates no cluster, so no guarantee can be violated
+// and every run counts as legal.
 func hashing() *Experiment {
 	return &Experiment{
 		Number: 11, Slug: "11-hashing", Topic: "Consistent hashing",
@@ -34,26 +31,43 @@ func hashing() *Experiment {
 			o.Placement.Nodes = 3 + col
 			o.Placement.Rule = []string{"ring", "balanced", "modulo"}[row]
 		},
-		// Each finding lists the number of partitions that move, whether the run is legal, a short
-		// label, the tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
-				{"4", true, "uneven", "odd", "Four, and all of them move to the new node.",
-					"Nothing moves between the old nodes. However, the points are placed at random, so the " +
-						"shares are uneven."},
-				{"1", true, "uneven", "odd", "Only one moves to the new node.",
-					"The shares are still uneven. Giving each node more points would help."},
+				{
+					Found: "4", Legal: true, Note: "uneven", Tone: Odd,
+					Title: "Four, and all of them move to the new node.",
+					Text: "Nothing moves between the old nodes. However, the points are placed at random, so the " +
+						"shares are uneven.",
+				},
+				{
+					Found: "1", Legal: true, Note: "uneven", Tone: Odd,
+					Title: "Only one moves to the new node.",
+					Text:  "The shares are still uneven. Giving each node more points would help.",
+				},
 			}, {
-				{"3", true, "even", "good", "Three, the minimum for even shares.",
-					"The new node takes one partition from each of the others. Nothing moves between the old nodes."},
-				{"2", true, "even", "good", "Two.",
-					"Twelve partitions on five nodes makes two or three each. Nothing moves between the old nodes."},
+				{
+					Found: "3", Legal: true, Note: "even", Tone: Good,
+					Title: "Three, the minimum for even shares.",
+					Text:  "The new node takes one partition from each of the others. Nothing moves between the old nodes.",
+				},
+				{
+					Found: "2", Legal: true, Note: "even", Tone: Good,
+					Title: "Two.",
+					Text:  "Twelve partitions on five nodes makes two or three each. Nothing moves between the old nodes.",
+				},
 			}, {
-				{"9", true, "even", "bad", "Nine of twelve.", "The rule is simple, and the shares are " +
-					"even. But when the number of nodes changes, most partitions are assigned to a " +
-					"different node."},
-				{"8", true, "even", "bad", "Eight of twelve.",
-					"The new node needs only two. The other six move needlessly between the old nodes."},
+				{
+					Found: "9", Legal: true, Note: "even", Tone: Bad,
+					Title: "Nine of twelve.",
+					Text: "The rule is simple, and the shares are " +
+						"even. But when the number of nodes changes, most partitions are assigned to a " +
+						"different node.",
+				},
+				{
+					Found: "8", Legal: true, Note: "even", Tone: Bad,
+					Title: "Eight of twelve.",
+					Text:  "The new node needs only two. The other six move needlessly between the old nodes.",
+				},
 			},
 		},
 		Moral: "Modulo placement spreads the load evenly, but **adding a node** moves most of the data. " +

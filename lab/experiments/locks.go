@@ -7,17 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// locks returns the experiment on fencing, in which a client's lock expires while the client is
+// locks returns the [Experiment] on fencing, in which a client's lock expires while the client is
 // suspended. The rows of its table select a plain or a conditional write, and the columns set the
-// lock's time to live. Findings holds the expected result and its explanation for each cell.
-//
-// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
-// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
-// settings that all cells of the table share, and Configure adjusts them for one cell.
-//
-// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
-// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
-// key. A run is legal if it violates none of VegaDB's guarantees.
+// lock's time to live.
 func locks() *Experiment {
 	return &Experiment{
 		Number: 12, Slug: "12-locks", Topic: "Locks and fencing",
@@ -70,22 +62,32 @@ func locks() *Experiment {
 				"Ana 900 get page",
 			)
 		},
-		// Each finding lists the page's final text, whether the run is legal, a short label, the
-		// tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
-				{"Ana's text", true, "Ben's is lost", "bad", "Ana's. Ben's text is lost.",
-					"Ben did nothing wrong, since he held the lock. But Ana's app still believed that the " +
-						"lock was hers. The cluster executed both writes without violating any guarantee."},
-				{"Ana's text", true, "no loss", "good", "Ana's, and nothing is lost.",
-					"Ben did not get the lock, so he wrote nothing. A longer lock does not solve the " +
-						"problem, though. If the laptop sleeps for four seconds, the result is as bad as before."},
+				{
+					Found: "Ana's text", Legal: true, Note: "Ben's is lost", Tone: Bad,
+					Title: "Ana's. Ben's text is lost.",
+					Text: "Ben did nothing wrong, since he held the lock. But Ana's app still believed that the " +
+						"lock was hers. The cluster executed both writes without violating any guarantee.",
+				},
+				{
+					Found: "Ana's text", Legal: true, Note: "no loss", Tone: Good,
+					Title: "Ana's, and nothing is lost.",
+					Text: "Ben did not get the lock, so he wrote nothing. A longer lock does not solve the " +
+						"problem, though. If the laptop sleeps for four seconds, the result is as bad as before.",
+				},
 			}, {
-				{"Ben's text", true, "no loss", "good", "Ben's. Ana's app is told “rejected”.",
-					"The page had changed since Ana read it. Her app can now show her Ben's text and " +
-						"ask what to do."},
-				{"Ana's text", true, "no loss", "good", "Ana's, and nothing is lost.",
-					"Nobody else had changed the page, so the condition held and the write succeeded."},
+				{
+					Found: "Ben's text", Legal: true, Note: "no loss", Tone: Good,
+					Title: "Ben's. Ana's app is told “rejected”.",
+					Text: "The page had changed since Ana read it. Her app can now show her Ben's text and " +
+						"ask what to do.",
+				},
+				{
+					Found: "Ana's text", Legal: true, Note: "no loss", Tone: Good,
+					Title: "Ana's, and nothing is lost.",
+					Text:  "Nobody else had changed the page, so the condition held and the write succeeded.",
+				},
 			},
 		},
 		Moral: "A lock with a time limit proves only that you **held** it when you last checked, because " +

@@ -5,18 +5,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// membership returns the experiment on replacing a node. The rows of its table change the voters
+// membership returns the [Experiment] on replacing a node. The rows of its table change the voters
 // without and with a joint configuration (Raft's intermediate state, in which both the old and the
 // new voters must agree), and the columns select whether the network splits during the change.
-// Findings holds the expected result and its explanation for each cell.
-//
-// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
-// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
-// settings that all cells of the table share, and Configure adjusts them for one cell.
-//
-// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
-// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
-// key. A run is legal if it violates none of VegaDB's guarantees.
 func membership() *Experiment {
 	return &Experiment{
 		Number: 8, Slug: "08-membership", Topic: "Membership changes",
@@ -68,26 +59,36 @@ func membership() *Experiment {
 				})
 			}
 		},
-		// Each finding lists the count that Ana reads, whether the run is legal, a short label, the
-		// tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
-				{"no reply", false, "two histories", "bad", "No reply. The cluster has two conflicting histories.",
-					"Nodes 1 and 4 are a majority of the **new** list, and replied “done” ten times. Nodes " +
+				{
+					Found: "no reply", Legal: false, Note: "two histories", Tone: Bad,
+					Title: "No reply. The cluster has two conflicting histories.",
+					Text: "Nodes 1 and 4 are a majority of the **new** list, and replied “done” ten times. Nodes " +
 						"2 and 3 are a majority of the **old** list, and elected their own leader. Later, " +
 						"either node 2 or node 4 detected that their histories differ, and stopped. The " +
-						"ten notes are still on node 4, but a single node is not a majority."},
-				{"13", false, "by luck", "bad", "It worked, but only by luck.",
-					"For a moment, nodes 1 and 4 could make decisions under the new list, and nodes 2 and " +
+						"ten notes are still on node 4, but a single node is not a majority.",
+				},
+				{
+					Found: "13", Legal: false, Note: "by luck", Tone: Bad,
+					Title: "It worked, but only by luck.",
+					Text: "For a moment, nodes 1 and 4 could make decisions under the new list, and nodes 2 and " +
 						"3 under the old one. These **two majorities** have no node in common. Nothing was " +
-						"lost only because the network stayed up."},
+						"lost only because the network stayed up.",
+				},
 			}, {
-				{"13", true, "later", "good", "All 13 notes, but Ana had to wait.",
-					"During the change, a decision needs a majority of **both** lists. Nodes 1 and 4 could " +
+				{
+					Found: "13", Legal: true, Note: "later", Tone: Good,
+					Title: "All 13 notes, but Ana had to wait.",
+					Text: "During the change, a decision needs a majority of **both** lists. Nodes 1 and 4 could " +
 						"not reply “done” on their own, and neither could nodes 2 and 3, so there is " +
-						"only one history."},
-				{"13", true, "right", "good", "All 13 notes, and nobody had to wait.",
-					"The intermediate step takes no longer than any other write."},
+						"only one history.",
+				},
+				{
+					Found: "13", Legal: true, Note: "right", Tone: Good,
+					Title: "All 13 notes, and nobody had to wait.",
+					Text:  "The intermediate step takes no longer than any other write.",
+				},
 			},
 		},
 		Moral: "Majorities are safe only if the nodes agree on who the members are, so membership changes " +

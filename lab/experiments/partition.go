@@ -7,17 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// partition returns the experiment on reading from an isolated leader. The rows of its table select
-// how the leader confirms that it still leads, and the columns set the time of the read. Findings
-// holds the expected result and its explanation for each cell.
-//
-// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
-// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
-// settings that all cells of the table share, and Configure adjusts them for one cell.
-//
-// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
-// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
-// key. A run is legal if it violates none of VegaDB's guarantees.
+// partition returns the [Experiment] on reading from an isolated leader. The rows of its table select
+// how the leader confirms that it still leads, and the columns set the time of the read.
 func partition() *Experiment {
 	return &Experiment{
 		Number: 4, Slug: "04-partition", Topic: "Network partitions",
@@ -57,30 +48,46 @@ func partition() *Experiment {
 			o.Script = script("Ana 20 put price 10", "Ben 70 get price"+level, "Ana 2400 put price 12",
 				fmt.Sprintf("Ben %d get price%s @1", []int{2500, 150}[col], level))
 		},
-		// Each finding lists the price that Ben reads, whether the run is legal, a short label, the
-		// tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
-				{"12", true, "later", "good", "Node 1 returns no price. Ben gets 12 from another node.",
-					"Node 1 asked the others whether it was still the leader, and nobody replied. It " +
-						"therefore did not serve the read, and Ben's app turned to the new leader."},
-				{"10", true, "much later", "odd", "10, after a long wait.",
-					"10 was correct the whole time, because nobody had changed the price yet. But node 1 " +
+				{
+					Found: "12", Legal: true, Note: "later", Tone: Good,
+					Title: "Node 1 returns no price. Ben gets 12 from another node.",
+					Text: "Node 1 asked the others whether it was still the leader, and nobody replied. It " +
+						"therefore did not serve the read, and Ben's app turned to the new leader.",
+				},
+				{
+					Found: "10", Legal: true, Note: "much later", Tone: Odd,
+					Title: "10, after a long wait.",
+					Text: "10 was correct the whole time, because nobody had changed the price yet. But node 1 " +
 						"could not know that. It sent **no reply** rather than one that might be wrong, " +
-						"and Ben had to wait for the new leader."},
+						"and Ben had to wait for the new leader.",
+				},
 			}, {
-				{"12", true, "later", "good", "12, the latest price.",
-					"The lease had expired long before another node could become the leader. Without a " +
-						"lease, node 1 has to ask a majority again."},
-				{"10", true, "instantly", "good", "10, instantly, and it is the latest price.",
-					"A moment ago, a majority promised node 1 not to elect another leader for a short " +
+				{
+					Found: "12", Legal: true, Note: "later", Tone: Good,
+					Title: "12, the latest price.",
+					Text: "The lease had expired long before another node could become the leader. Without a " +
+						"lease, node 1 has to ask a majority again.",
+				},
+				{
+					Found: "10", Legal: true, Note: "instantly", Tone: Good,
+					Title: "10, instantly, and it is the latest price.",
+					Text: "A moment ago, a majority promised node 1 not to elect another leader for a short " +
 						"time. This promise is the **lease**. While it lasts, node 1 does not have to " +
-						"ask the others."},
+						"ask the others.",
+				},
 			}, {
-				{"10", false, "wrong", "bad", "10, a stale price presented as the latest.",
-					"Ana had already been told that the price is 12. A cluster must never allow this."},
-				{"10", true, "by luck", "odd", "10, which is correct only by luck.",
-					"Nobody had changed the price yet. Two seconds later, the same code returns a wrong value."},
+				{
+					Found: "10", Legal: false, Note: "wrong", Tone: Bad,
+					Title: "10, a stale price presented as the latest.",
+					Text:  "Ana had already been told that the price is 12. A cluster must never allow this.",
+				},
+				{
+					Found: "10", Legal: true, Note: "by luck", Tone: Odd,
+					Title: "10, which is correct only by luck.",
+					Text:  "Nobody had changed the price yet. Two seconds later, the same code returns a wrong value.",
+				},
 			},
 		},
 		Moral: "An isolated node can either risk returning a **wrong** value, or make the client wait for " +

@@ -7,18 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// readLevels returns the experiment on reading from an isolated follower. The rows of its table
+// readLevels returns the [Experiment] on reading from an isolated follower. The rows of its table
 // select the read level, which limits how stale a value may be, and the columns select whether the
-// reader is another client or the writer. Findings holds the expected result and its explanation
-// for each cell.
-//
-// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
-// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
-// settings that all cells of the table share, and Configure adjusts them for one cell.
-//
-// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
-// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
-// key. A run is legal if it violates none of VegaDB's guarantees.
+// reader is another client or the writer.
 func readLevels() *Experiment {
 	return &Experiment{
 		Number: 2, Slug: "02-read-levels", Topic: "Read consistency",
@@ -61,44 +52,73 @@ func readLevels() *Experiment {
 			o.Script = script("Ana 20 put status home", first, "Ana 200 put status away",
 				fmt.Sprintf("%s 400 get status %s @2", []string{"Ben", "Ana"}[col], level))
 		},
-		// Each finding lists the value that is read, whether the run is legal, a short label, the
-		// tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
-				{"home", true, "instantly", "odd", "A stale value, instantly.",
-					"Node 2 does not know that it is isolated, so it returns the value that it has. That " +
-						"is allowed, because the app accepts any replica."},
-				{"home", true, "instantly", "odd", "Ana does not see her own write.",
-					"She changed her status and was told “done”, but now sees “home” again. Users report " +
-						"this as a bug, yet it is exactly what “any replica” allows."},
+				{
+					Found: "home", Legal: true, Note: "instantly", Tone: Odd,
+					Title: "A stale value, instantly.",
+					Text: "Node 2 does not know that it is isolated, so it returns the value that it has. That " +
+						"is allowed, because the app accepts any replica.",
+				},
+				{
+					Found: "home", Legal: true, Note: "instantly", Tone: Odd,
+					Title: "Ana does not see her own write.",
+					Text: "She changed her status and was told “done”, but now sees “home” again. Users report " +
+						"this as a bug, yet it is exactly what “any replica” allows.",
+				},
 			}, {
-				{"away", true, "after 0.4 s", "good", "The new value.",
-					"Node 2 last heard from the leader 0.3 seconds ago. That exceeds the limit, so it does " +
-						"not reply, and Ben's app asks another node."},
-				{"away", true, "after 0.4 s", "good", "The new value.",
-					"Node 2 last heard from the leader 0.3 seconds ago. A little earlier, it would have " +
-						"returned “home”."},
+				{
+					Found: "away", Legal: true, Note: "after 0.4 s", Tone: Good,
+					Title: "The new value.",
+					Text: "Node 2 last heard from the leader 0.3 seconds ago. That exceeds the limit, so it does " +
+						"not reply, and Ben's app asks another node.",
+				},
+				{
+					Found: "away", Legal: true, Note: "after 0.4 s", Tone: Good,
+					Title: "The new value.",
+					Text: "Node 2 last heard from the leader 0.3 seconds ago. A little earlier, it would have " +
+						"returned “home”.",
+				},
 			}, {
-				{"home", true, "instantly", "odd", "A stale value, but no guarantee is violated.",
-					"Ben has never seen “away”, so from his point of view, time does not run backward."},
-				{"away", true, "after 0.4 s", "good", "Ana sees her own write.",
-					"Her app sends the log position that it has already seen. Node 2 has not reached that " +
-						"position, so it does not reply. After 0.4 seconds, the app asks another node."},
+				{
+					Found: "home", Legal: true, Note: "instantly", Tone: Odd,
+					Title: "A stale value, but no guarantee is violated.",
+					Text:  "Ben has never seen “away”, so from his point of view, time does not run backward.",
+				},
+				{
+					Found: "away", Legal: true, Note: "after 0.4 s", Tone: Good,
+					Title: "Ana sees her own write.",
+					Text: "Her app sends the log position that it has already seen. Node 2 has not reached that " +
+						"position, so it does not reply. After 0.4 seconds, the app asks another node.",
+				},
 			}, {
-				{"away", true, "the latest", "good", "The latest value, without a question to the other nodes.",
-					"Only the leader can be sure of the latest value. It holds a **lease**, which is a " +
+				{
+					Found: "away", Legal: true, Note: "the latest", Tone: Good,
+					Title: "The latest value, without a question to the other nodes.",
+					Text: "Only the leader can be sure of the latest value. It holds a **lease**, which is a " +
 						"majority's promise not to elect another leader for a short time, so it can " +
-						"reply instantly."},
-				{"away", true, "the latest", "good", "The latest value, without a question to the other nodes.",
-					"A lease is safe as long as the nodes' clocks keep running at about the same speed. " +
-						"Experiment 4 explores leases."},
+						"reply instantly.",
+				},
+				{
+					Found: "away", Legal: true, Note: "the latest", Tone: Good,
+					Title: "The latest value, without a question to the other nodes.",
+					Text: "A lease is safe as long as the nodes' clocks keep running at about the same speed. " +
+						"Experiment 4 explores leases.",
+				},
 			}, {
-				{"away", true, "the latest", "good", "The latest value.",
-					"Only the leader can be sure of the " +
+				{
+					Found: "away", Legal: true, Note: "the latest", Tone: Good,
+					Title: "The latest value.",
+					Text: "Only the leader can be sure of the " +
 						"latest value, and even the leader asks a majority first. If it could not reach a " +
-						"majority, it would not reply."},
-				{"away", true, "the latest", "good", "The latest value.", "Every client gets the same guarantee. " +
-					"The cost is an extra round trip between nodes, and reads fail if no majority is reachable."},
+						"majority, it would not reply.",
+				},
+				{
+					Found: "away", Legal: true, Note: "the latest", Tone: Good,
+					Title: "The latest value.",
+					Text: "Every client gets the same guarantee. " +
+						"The cost is an extra round trip between nodes, and reads fail if no majority is reachable.",
+				},
 			},
 		},
 		Moral: "No read can be fresh, fast and available during a partition all at the same time, so " +

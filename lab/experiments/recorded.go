@@ -9,9 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/lab"
 )
 
-// Recordings holds a saved run for each experiment, keyed by Experiment.Slug. An experiment is an
-// interactive lesson that consists of several simulated cluster runs. Only the first is recorded,
-// which is the run whose outcome the reader is asked to predict.
+// Recordings holds the first run of each [Experiment], keyed by its Slug. This is the run whose
+// outcome the reader is asked to predict.
 type Recordings map[string]Recording
 
 // Recording is a saved run, which the web page can play before the simulator has loaded. Order is

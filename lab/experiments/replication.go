@@ -5,17 +5,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// replication returns the experiment on majorities, in which the leader fails just after a write.
+// replication returns the [Experiment] on majorities, in which the leader fails just after a write.
 // The rows of its table set how many followers received the write, and the columns select whether
-// the leader restarts. Findings holds the expected result and its explanation for each cell.
-//
-// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
-// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
-// settings that all cells of the table share, and Configure adjusts them for one cell.
-//
-// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
-// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
-// key. A run is legal if it violates none of VegaDB's guarantees.
+// the leader restarts.
 func replication() *Experiment {
 	return &Experiment{
 		Number: 1, Slug: "01-replication", Topic: "Replication",
@@ -58,30 +50,46 @@ func replication() *Experiment {
 			}
 			o.Scenario.Faults = append(o.Scenario.Faults, off)
 		},
-		// Each finding lists the value that Ana reads, whether the run is legal, a short label, the
-		// tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
-				{"milk", true, "saved", "good", "Her note is there.",
-					"Ana was told “done” because two of three nodes had the note on disk. One of the nodes " +
-						"that have it is now the leader."},
-				{"milk", true, "saved", "good", "Her note is there.",
-					"The old leader rejoins as a follower, and finds the note in its own log."},
+				{
+					Found: "milk", Legal: true, Note: "saved", Tone: Good,
+					Title: "Her note is there.",
+					Text: "Ana was told “done” because two of three nodes had the note on disk. One of the nodes " +
+						"that have it is now the leader.",
+				},
+				{
+					Found: "milk", Legal: true, Note: "saved", Tone: Good,
+					Title: "Her note is there.",
+					Text:  "The old leader rejoins as a follower, and finds the note in its own log.",
+				},
 			}, {
-				{"milk", true, "saved", "good", "Her note is there.",
-					"Two of three nodes had it: the leader and one follower. Node 3 had not seen the note, " +
+				{
+					Found: "milk", Legal: true, Note: "saved", Tone: Good,
+					Title: "Her note is there.",
+					Text: "Two of three nodes had it: the leader and one follower. Node 3 had not seen the note, " +
 						"so it could not win the election. A node votes only for a candidate whose log is " +
-						"at least as up to date as its own."},
-				{"milk", true, "saved", "good", "Her note is there.",
-					"Two of three nodes had it, which is enough. The third node catches up later."},
+						"at least as up to date as its own.",
+				},
+				{
+					Found: "milk", Legal: true, Note: "saved", Tone: Good,
+					Title: "Her note is there.",
+					Text:  "Two of three nodes had it, which is enough. The third node catches up later.",
+				},
 			}, {
-				{"no note", true, "never promised", "odd", "The note is gone, but it was never acknowledged.",
-					"The note was on only one disk. Ana's app was never told “done”, and reported the " +
-						"outcome as **unknown**, so no guarantee was violated."},
-				{"no note", true, "never promised", "odd", "The note is gone, even though the disk that " +
-					"held it is back.",
-					"The note was in the old leader's log, but never **committed**. The new leader's log " +
-						"takes precedence, and the old leader's log is overwritten to match."},
+				{
+					Found: "no note", Legal: true, Note: "never promised", Tone: Odd,
+					Title: "The note is gone, but it was never acknowledged.",
+					Text: "The note was on only one disk. Ana's app was never told “done”, and reported the " +
+						"outcome as **unknown**, so no guarantee was violated.",
+				},
+				{
+					Found: "no note", Legal: true, Note: "never promised", Tone: Odd,
+					Title: "The note is gone, even though the disk that " +
+						"held it is back.",
+					Text: "The note was in the old leader's log, but never **committed**. The new leader's log " +
+						"takes precedence, and the old leader's log is overwritten to match.",
+				},
 			},
 		},
 		Moral: "A write is **committed** once a **majority** of the nodes have it on disk. Any two " +

@@ -5,17 +5,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// retries returns the experiment on idempotence, in which an increment times out. The rows of its
+// retries returns the [Experiment] on idempotence, in which an increment times out. The rows of its
 // table select how the client retries, and the columns select whether the reply or the request is
-// lost. Findings holds the expected result and its explanation for each cell.
-//
-// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
-// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
-// settings that all cells of the table share, and Configure adjusts them for one cell.
-//
-// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
-// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
-// key. A run is legal if it violates none of VegaDB's guarantees.
+// lost.
 func retries() *Experiment {
 	return &Experiment{
 		Number: 5, Slug: "05-retries", Topic: "Timeouts and retries",
@@ -51,28 +43,45 @@ func retries() *Experiment {
 			o.Scenario.NoRetry = row == 2
 			o.Scenario.Faults[0].What = []string{"replies", "requests"}[col]
 		},
-		// Each finding lists the counter's final value, whether the run is legal, a short label,
-		// the tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
-				{"2", false, "wrong", "bad", "Counted twice.",
-					"One tap produces two likes, because the cluster cannot distinguish the retry " +
-						"from a second tap."},
-				{"1", true, "by luck", "odd", "Counted once, by luck.",
-					"The first request never arrived, so the cluster saw only the retry. Ana's app had no " +
-						"way of knowing that."},
+				{
+					Found: "2", Legal: false, Note: "wrong", Tone: Bad,
+					Title: "Counted twice.",
+					Text: "One tap produces two likes, because the cluster cannot distinguish the retry " +
+						"from a second tap.",
+				},
+				{
+					Found: "1", Legal: true, Note: "by luck", Tone: Odd,
+					Title: "Counted once, by luck.",
+					Text: "The first request never arrived, so the cluster saw only the retry. Ana's app had no " +
+						"way of knowing that.",
+				},
 			}, {
-				{"1", true, "right", "good", "Counted once.", "The retry carries the same number, **#1**. " +
-					"The cluster recognizes #1, changes nothing, and resends the reply that was lost."},
-				{"1", true, "right", "good", "Counted once.",
-					"The number was new to the cluster, so it executed the request as usual."},
+				{
+					Found: "1", Legal: true, Note: "right", Tone: Good,
+					Title: "Counted once.",
+					Text: "The retry carries the same number, **#1**. " +
+						"The cluster recognizes #1, changes nothing, and resends the reply that was lost.",
+				},
+				{
+					Found: "1", Legal: true, Note: "right", Tone: Good,
+					Title: "Counted once.",
+					Text:  "The number was new to the cluster, so it executed the request as usual.",
+				},
 			}, {
-				{"1", true, "not told", "odd", "Counted, but Ana does not know.",
-					"Her app can only report the outcome as **unknown**. That is accurate, but it does not " +
-						"tell her whether to tap again."},
-				{"0", true, "not told", "odd", "Not counted, but Ana does not know.",
-					"Her app can only report the outcome as **unknown**. That is accurate, but it does not " +
-						"tell her whether to tap again."},
+				{
+					Found: "1", Legal: true, Note: "not told", Tone: Odd,
+					Title: "Counted, but Ana does not know.",
+					Text: "Her app can only report the outcome as **unknown**. That is accurate, but it does not " +
+						"tell her whether to tap again.",
+				},
+				{
+					Found: "0", Legal: true, Note: "not told", Tone: Odd,
+					Title: "Not counted, but Ana does not know.",
+					Text: "Her app can only report the outcome as **unknown**. That is accurate, but it does not " +
+						"tell her whether to tap again.",
+				},
 			},
 		},
 		Moral: "To Ana, both columns look the same, because she receives **no reply**. A timeout does not " +

@@ -5,7 +5,7 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// slowDisk returns the experiment on nodes that are slow but alive. The rows of its table turn the
+// slowDisk returns the [Experiment] on nodes that are slow but alive. The rows of its table turn the
 // safeguard off and on, and the columns select the disks that become slow.
 func slowDisk() *Experiment {
 	return &Experiment{
@@ -38,17 +38,29 @@ func slowDisk() *Experiment {
 		},
 		Findings: [][]Finding{
 			{
-				{"slowly", true, "stays slow", "bad", "Every note is slow, although two fast nodes stand by.",
-					"Node 1 still sends its heartbeats on time, so nobody starts an election. But it waits " +
-						"for its own disk before it replies."},
-				{"slowly", true, "stays slow", "odd", "Every note is slow.",
-					"A note must be on two disks, and there is no fast one."},
+				{
+					Found: "slowly", Legal: true, Note: "stays slow", Tone: Bad,
+					Title: "Every note is slow, although two fast nodes stand by.",
+					Text: "Node 1 still sends its heartbeats on time, so nobody starts an election. But it waits " +
+						"for its own disk before it replies.",
+				},
+				{
+					Found: "slowly", Legal: true, Note: "stays slow", Tone: Odd,
+					Title: "Every note is slow.",
+					Text:  "A note must be on two disks, and there is no fast one.",
+				},
 			}, {
-				{"instantly", true, "fast again", "good", "After a few seconds, the notes are fast again.",
-					"Node 1 saw that its peers save a note much faster, and handed over. It still votes, " +
-						"and still stores every note."},
-				{"slowly", true, "stays slow", "odd", "Every note is slow, and node 1 remains the leader.",
-					"No node is slower than the others, so nobody is held back. A new leader would not help."},
+				{
+					Found: "instantly", Legal: true, Note: "fast again", Tone: Good,
+					Title: "After a few seconds, the notes are fast again.",
+					Text: "Node 1 saw that its peers save a note much faster, and handed over. It still votes, " +
+						"and still stores every note.",
+				},
+				{
+					Found: "slowly", Legal: true, Note: "stays slow", Tone: Odd,
+					Title: "Every note is slow, and node 1 remains the leader.",
+					Text:  "No node is slower than the others, so nobody is held back. A new leader would not help.",
+				},
 			},
 		},
 		Moral: "Raft replaces a leader that is dead, but keeps one that is merely slow. This is called a " +

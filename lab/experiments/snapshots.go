@@ -8,17 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// snapshots returns the experiment on recovery, which counts the log entries that a node replays
+// snapshots returns the [Experiment] on recovery, which counts the log entries that a node replays
 // after a restart. The rows of its table set the number of writes, and the columns set their size.
-// Findings holds the expected result and its explanation for each cell.
-//
-// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
-// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
-// settings that all cells of the table share, and Configure adjusts them for one cell.
-//
-// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
-// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
-// key. A run is legal if it violates none of VegaDB's guarantees.
 func snapshots() *Experiment {
 	return &Experiment{
 		Number: 9, Slug: "09-snapshots", Topic: "Snapshots and recovery",
@@ -47,26 +38,42 @@ func snapshots() *Experiment {
 			text := []string{strings.Repeat("a long note to self ", 10), "a short note to self "}[col]
 			o.Script = script(fmt.Sprintf("Ana 20 put note %sx%d/20", text, []int{150, 50, 300}[row]))
 		},
-		// Each finding lists the number of replayed entries (or an upper bound), whether the run is
-		// legal, a short label, the tone, a title and the explanation.
 		Findings: [][]Finding{
 			{
-				{"under 100", true, "replayed", "good", "Only the most recent ones.",
-					"Along the way, node 2 had written a **snapshot**, a single file with all its data. It " +
-						"loads the snapshot, and replays only the notes that came after it."},
-				{"150", true, "replayed", "odd", "All of them.",
-					"Short notes keep the log small, so a snapshot would cost more than it saves."},
+				{
+					Found: "under 100", Legal: true, Note: "replayed", Tone: Good,
+					Title: "Only the most recent ones.",
+					Text: "Along the way, node 2 had written a **snapshot**, a single file with all its data. It " +
+						"loads the snapshot, and replays only the notes that came after it.",
+				},
+				{
+					Found: "150", Legal: true, Note: "replayed", Tone: Odd,
+					Title: "All of them.",
+					Text:  "Short notes keep the log small, so a snapshot would cost more than it saves.",
+				},
 			}, {
-				{"50", true, "replayed", "good", "All 50.",
-					"The log was still small, so there was no snapshot yet."},
-				{"50", true, "replayed", "good", "All 50.",
-					"The log was still small, so there was no snapshot yet."},
+				{
+					Found: "50", Legal: true, Note: "replayed", Tone: Good,
+					Title: "All 50.",
+					Text:  "The log was still small, so there was no snapshot yet.",
+				},
+				{
+					Found: "50", Legal: true, Note: "replayed", Tone: Good,
+					Title: "All 50.",
+					Text:  "The log was still small, so there was no snapshot yet.",
+				},
 			}, {
-				{"under 100", true, "replayed", "good", "Again, only the most recent ones.",
-					"Twice as many notes led to more snapshots. Only the notes after the last " +
-						"snapshot are replayed."},
-				{"under 150", true, "replayed", "good", "Fewer than with 150 notes.",
-					"By now, even the log of short notes had grown long enough for a snapshot."},
+				{
+					Found: "under 100", Legal: true, Note: "replayed", Tone: Good,
+					Title: "Again, only the most recent ones.",
+					Text: "Twice as many notes led to more snapshots. Only the notes after the last " +
+						"snapshot are replayed.",
+				},
+				{
+					Found: "under 150", Legal: true, Note: "replayed", Tone: Good,
+					Title: "Fewer than with 150 notes.",
+					Text:  "By now, even the log of short notes had grown long enough for a snapshot.",
+				},
 			},
 		},
 		Moral: "Without snapshots, the log grows forever and every restart takes longer than the last. " +

@@ -5,21 +5,13 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// transactions returns the experiment on two-phase commit, in which the coordinator fails during a
+// transactions returns the [Experiment] on two-phase commit, in which the coordinator fails during a
 // transfer. The rows of its table select how the next coordinator recovers, and the columns select
-// which message is lost. Findings holds the expected result and its explanation for each cell.
+// which message is lost.
 //
 // The protocol has three messages. PREPARE asks a partition to lock its account and vote, and
 // FINISH announces the outcome. With FENCE, a new coordinator shuts out its predecessor and asks
 // how far the transfer got.
-//
-// An experiment is an interactive lesson on a web page. The reader predicts the outcome of a
-// simulated cluster run, watches the run, and then explores a table of variations. Run holds the
-// settings that all cells of the table share, and Configure adjusts them for one cell.
-//
-// Script lists the operations, and the scenario lists the faults. AtMs is a start time and
-// ForMs a duration, in simulated milliseconds. Words supplies the captions for each operation and
-// key. A run is legal if it violates none of VegaDB's guarantees.
 func transactions() *Experiment {
 	return &Experiment{
 		Number: 13, Slug: "13-transactions", Topic: "Two-phase commit",
@@ -63,26 +55,42 @@ func transactions() *Experiment {
 			// column 1, it is already broken when PREPARE is sent.
 			o.Scenario.Faults[0].Finish = col == 0
 		},
-		// Each finding lists the final balances, whether the run is legal, a short label, the tone,
-		// a title and the explanation.
 		Findings: [][]Finding{
 			{
-				{"70 + 30", true, "moved", "good", "The money has arrived.",
-					"One partition had applied its half, so both must have voted yes. The new coordinator " +
-						"completes the other half. Until then, the checking account stays locked."},
-				{"100 + 0", true, "not moved", "good", "The money stays in savings.",
-					"Node 3 had never seen the transfer, and after the FENCE it never will. Ana therefore " +
-						"cannot have been told “done”, and it is safe to abort."},
+				{
+					Found: "70 + 30", Legal: true, Note: "moved", Tone: Good,
+					Title: "The money has arrived.",
+					Text: "One partition had applied its half, so both must have voted yes. The new coordinator " +
+						"completes the other half. Until then, the checking account stays locked.",
+				},
+				{
+					Found: "100 + 0", Legal: true, Note: "not moved", Tone: Good,
+					Title: "The money stays in savings.",
+					Text: "Node 3 had never seen the transfer, and after the FENCE it never will. Ana therefore " +
+						"cannot have been told “done”, and it is safe to abort.",
+				},
 			}, {
-				{"70 + 0", false, "30 lost", "bad", "The 30 has vanished.",
-					"Ana was told “done”, and one partition had applied its half. It was too late to abort."},
-				{"100 + 0", true, "by luck", "odd", "The money stays in savings, by luck.",
-					"Node 3 had never seen the transfer, so aborting happened to be correct."},
+				{
+					Found: "70 + 0", Legal: false, Note: "30 lost", Tone: Bad,
+					Title: "The 30 has vanished.",
+					Text:  "Ana was told “done”, and one partition had applied its half. It was too late to abort.",
+				},
+				{
+					Found: "100 + 0", Legal: true, Note: "by luck", Tone: Odd,
+					Title: "The money stays in savings, by luck.",
+					Text:  "Node 3 had never seen the transfer, so aborting happened to be correct.",
+				},
 			}, {
-				{"70 + 30", true, "by luck", "odd", "The money has arrived, by luck.",
-					"Both partitions had voted yes, so committing happened to be correct."},
-				{"70 + 0", false, "30 lost", "bad", "The 30 has vanished.",
-					"Node 3 had never seen the transfer, so it has no half to apply."},
+				{
+					Found: "70 + 30", Legal: true, Note: "by luck", Tone: Odd,
+					Title: "The money has arrived, by luck.",
+					Text:  "Both partitions had voted yes, so committing happened to be correct.",
+				},
+				{
+					Found: "70 + 0", Legal: false, Note: "30 lost", Tone: Bad,
+					Title: "The 30 has vanished.",
+					Text:  "Node 3 had never seen the transfer, so it has no half to apply.",
+				},
 			},
 		},
 		Moral: "Neither always aborting nor always committing is correct in both columns. The outcome is " +

@@ -13,17 +13,13 @@ const (
 	typeName = rdb.BloomType
 )
 
-// Type returns the definition of the Bloom filter type, through which the server finds its commands
-// and its DUMP format. A filter consists of layers, each a fixed-capacity Bloom filter, and gains a
-// new layer when it is full.
-//
-// EventClass is the letter in notify-keyspace-events, where 'd' is Redis's class for module types.
-// Preview names the commands that the web console uses to display a value.
+// Type returns the [command.Type] of Bloom filters. A filter consists of layers, each a fixed-capacity
+// Bloom filter, and gains a new layer when it is full.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       kind,
 		Name:       typeName,
-		EventClass: 'd',
+		EventClass: 'd', // Redis's class for module types
 		StoreEvent: "restore",
 		Family: command.Family{
 			Groups:   []command.Group{{Name: "bf", Title: "Bloom filters", Category: "bloom"}},

@@ -9,13 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// Type returns the definition of the hash type, through which the server finds its commands and
-// handles its values generically.
-//
-// EventClass is the type's letter in notify-keyspace-events, and StoreEvent is the event emitted
-// when a whole hash arrives from another partition. Format, Dump, DumpParts and RestoreCollection
-// convert to and from Redis's RDB format. Preview tells the web console how to obtain and label a
-// hash's size.
+// Type returns the [command.Type] of hashes.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       store.KindHash,

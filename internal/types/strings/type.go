@@ -9,14 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Type returns the descriptor that registers the string data type, including bitmaps and
-// HyperLogLogs, with the server. Besides listing the commands, it tells the type-independent code
-// how to handle a value:
-//   - Encoding produces the reply to OBJECT ENCODING.
-//   - Format and the Dump and Restore functions convert the value to and from Redis's RDB format.
-//   - EventClass is the type's letter in notify-keyspace-events, and StoreEvent is the notification
-//     sent when a whole value arrives from another partition (shard).
-//   - Preview tells the web console which command returns the value's size.
+// Type returns the [command.Type] of strings, including bitmaps and HyperLogLogs.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       store.KindString,
