@@ -5,12 +5,10 @@ package catalog
 import (
 	"crypto/rand"
 	"errors"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -19,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/metatest"
 )
 
 // startMetaGroup runs a meta group, the Raft group in which this package stores function libraries,
@@ -30,7 +28,7 @@ func startMetaGroup(t *testing.T) (*metagroup.Replica, *peers.Network) {
 	self := ring.NodeID{1}
 	r := metagroup.New(loop, rand.Reader, nowMs)
 	// Create cluster 9 with one partition and a target of three replicas.
-	runAlone(t, loop, r, meta.Bootstrap(ring.NodeID{9},
+	metatest.RunAlone(t, loop, r, meta.Bootstrap(ring.NodeID{9},
 		meta.Member{NodeInfo: meta.NodeInfo{ID: self, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3))
 	return r, peers.NewNetwork(meta.NodeInfo{ID: self}, r, nil, nil, nil)
 }
@@ -113,38 +111,6 @@ func TestVersions_OffsetNeverDecreasesAndIsStoredInTheMetaGroup(t *testing.T) {
 				"for raising it too far", v.VersionOffset(), r.View().VersionOffset())
 		}
 	})
-}
-
-// supervisor is a stub raftgroup.Supervisor for a Raft loop that runs only the meta group.
-type supervisor struct{ raftgroup.DiskMonitor }
-
-func (supervisor) UnknownGroup(*raftgroup.Message) {}
-func (supervisor) RoutingError(uint32) error       { return errors.New("no leader") }
-func (supervisor) Changed(uint32)                  {}
-func (supervisor) Maintain()                       {}
-
-// runAlone runs r as the only replica of a meta group, with an in-memory log, until the test ends
-// or stop is called.
-func runAlone(t *testing.T, loop *raftgroup.Loop, r *metagroup.Replica, state *meta.State) (stop func()) {
-	t.Helper()
-	log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 256 << 10, OnDurable: loop.Durable},
-		func(wal.Record) error { return nil })
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.Bootstrap(state, raftgroup.Alone(state.Members[0].ID))
-	if err := r.Start(raftgroup.RaftConfig{Hard: raftgroup.HardState{Replica: raftgroup.FirstReplica}}); err != nil {
-		t.Fatal(err)
-	}
-	stopped := make(chan struct{})
-	go loop.Run(stopped, raftgroup.Environment{Log: log, Supervisor: supervisor{}})
-	stop = sync.OnceFunc(func() {
-		close(stopped)
-		<-loop.Done()
-		log.Close()
-	})
-	t.Cleanup(stop)
-	return stop
 }
 
 func nowMs() int64 { return time.Now().UnixMilli() }

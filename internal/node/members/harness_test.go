@@ -4,9 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
-	"errors"
 	"log/slog"
-	"sync"
 	"testing"
 	"time"
 
@@ -19,8 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/metatest"
 )
 
 // This file builds nodes at each stage of startup for the membership tests: a new node that is
@@ -106,7 +104,7 @@ func listen(t *testing.T, addr string, cluster ring.NodeID, seeds ...string) *Me
 func foundCluster(t *testing.T, m *Member) *Member {
 	self := meta.Member{NodeInfo: m.Network.Describe()}
 	// The cluster has 1 partition and a replication factor of 3.
-	runAlone(t, m.Loop, m.Meta, meta.Bootstrap(m.Dir.Cluster, self, 1, 3))
+	metatest.RunAlone(t, m.Loop, m.Meta, meta.Bootstrap(m.Dir.Cluster, self, 1, 3))
 	return m
 }
 
@@ -125,38 +123,6 @@ func startPair(t *testing.T) (founder, joiner *Member) {
 		t.Fatalf("askToJoin = %+v, %v; want a reply", reply, err)
 	}
 	return founder, joiner
-}
-
-// supervisor is a stub supervisor for a Raft loop that runs only the meta group.
-type supervisor struct{ raftgroup.DiskMonitor }
-
-func (supervisor) UnknownGroup(*raftgroup.Message) {}
-func (supervisor) RoutingError(uint32) error       { return errors.New("no leader") }
-func (supervisor) Changed(uint32)                  {}
-func (supervisor) Maintain()                       {}
-
-// runAlone bootstraps r as the only replica of a meta group, and runs it on an in-memory log until
-// the test finishes or stop is called.
-func runAlone(t *testing.T, loop *raftgroup.Loop, r *metagroup.Replica, state *meta.State) (stop func()) {
-	t.Helper()
-	log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 256 << 10, OnDurable: loop.Durable},
-		func(wal.Record) error { return nil })
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.Bootstrap(state, raftgroup.Alone(state.Members[0].ID))
-	if err := r.Start(raftgroup.RaftConfig{Hard: raftgroup.HardState{Replica: raftgroup.FirstReplica}}); err != nil {
-		t.Fatal(err)
-	}
-	stopped := make(chan struct{})
-	go loop.Run(stopped, raftgroup.Environment{Log: log, Supervisor: supervisor{}})
-	stop = sync.OnceFunc(func() {
-		close(stopped)
-		<-loop.Done()
-		log.Close()
-	})
-	t.Cleanup(stop)
-	return stop
 }
 
 func nowMs() int64 { return time.Now().UnixMilli() }

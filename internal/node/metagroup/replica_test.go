@@ -5,18 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/metatest"
 )
 
 // This file tests a replica of the meta group. The group has a single voter and an in-memory log.
@@ -35,7 +33,7 @@ func initialState() *meta.State {
 func startReplica(t *testing.T) (r *Replica, stop func()) {
 	loop := raftgroup.NewLoop(raftgroup.Options{})
 	r = New(loop, rand.Reader, nowMs)
-	return r, runAlone(t, loop, r, initialState())
+	return r, metatest.RunAlone(t, loop, r, initialState())
 }
 
 func TestPropose_ChangesTheViewAndLeavesEarlierViewsAlone(t *testing.T) {
@@ -158,38 +156,6 @@ func TestLeadersTogether_IsTheDefaultWhileEveryNodeStoresEveryPartition(t *testi
 			t.Errorf("%+v: LeadersTogether = %v, want %v", c, got, c.want)
 		}
 	}
-}
-
-// supervisor is a stub supervisor for a Raft loop that runs only the meta group.
-type supervisor struct{ raftgroup.DiskMonitor }
-
-func (supervisor) UnknownGroup(*raftgroup.Message) {}
-func (supervisor) RoutingError(uint32) error       { return errors.New("no leader") }
-func (supervisor) Changed(uint32)                  {}
-func (supervisor) Maintain()                       {}
-
-// runAlone bootstraps r as the only replica of a meta group, and runs it on an in-memory log until
-// the test finishes or stop is called.
-func runAlone(t *testing.T, loop *raftgroup.Loop, r *Replica, state *meta.State) (stop func()) {
-	t.Helper()
-	log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 256 << 10, OnDurable: loop.Durable},
-		func(wal.Record) error { return nil })
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.Bootstrap(state, raftgroup.Alone(state.Members[0].ID))
-	if err := r.Start(raftgroup.RaftConfig{Hard: raftgroup.HardState{Replica: raftgroup.FirstReplica}}); err != nil {
-		t.Fatal(err)
-	}
-	stopped := make(chan struct{})
-	go loop.Run(stopped, raftgroup.Environment{Log: log, Supervisor: supervisor{}})
-	stop = sync.OnceFunc(func() {
-		close(stopped)
-		<-loop.Done()
-		log.Close()
-	})
-	t.Cleanup(stop)
-	return stop
 }
 
 func nowMs() int64 { return time.Now().UnixMilli() }

@@ -7,44 +7,22 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
-	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
-	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
-	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/testkit/partitiontest"
 )
 
 // This file holds the fixtures for the package's tests. They build a minimal single node without
 // Raft or a network: two partitions, a write-ahead log, and the Store that manages their snapshot
 // files. A typical test calls startedStore, makes writes with put, takes a snapshot, and inspects
 // the result with indexesOnDisk.
-
-// newSet returns a set of two standalone partitions that are ready to accept writes.
-func newSet(t *testing.T, memory *store.Memory) *partition.Set {
-	set := partition.NewSet(partition.Config{
-		Commands: types.Table(), Memory: memory, Standby: new(standby.State),
-		Clock:    &monoclock.Clock{Wall: time.Now, Start: time.Now()},
-		Founding: 2, MaxPartitions: 2, Policy: wal.Always,
-		// There are three groups: group 0 for the cluster's metadata, and one for each of the two
-		// partitions.
-		Leaders: peers.NewLeaders(ring.NodeID{1}, 3), Peers: peers.NewStates(), Own: new(peers.Own),
-		View:  func() *meta.State { return nil },
-		Fatal: func(doing string, err error) { t.Errorf("fatal error: cannot %s: %v", doing, err) },
-	})
-	set.SetReady(true)
-	t.Cleanup(set.CloseTables)
-	return set
-}
 
 // put writes a key to partition 0, regardless of the key's slot.
 func put(t *testing.T, set *partition.Set, key, value string) {
@@ -71,7 +49,7 @@ func newStore(t *testing.T) (*Store, StoreOptions, *wal.Log) {
 	var err error
 	o.Dir, err = datadir.Open(o.FS, "data", datadir.Want{Partitions: 2, Rand: rand.Reader, Now: time.Now})
 	check(t, err)
-	o.Partitions = newSet(t, o.Memory)
+	o.Partitions = partitiontest.NewSet(t, o.Memory)
 	log, err := wal.Open(wal.Options{
 		FS: o.FS, Dir: o.Dir.LogDir(), SegmentBytes: 32 << 10, MaxRecordBytes: 8 << 10,
 		OnDurable: func(uint64) {}, OnFatal: func(err error) { t.Error(err) },

@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/testkit/partitiontest"
 )
 
 // This file tests backups on a node without a disk, which must build each backup file in memory. A
@@ -23,7 +24,7 @@ func fullCache(t *testing.T) (m *Manager, overwrite func()) {
 	budget := footprint.NewBudget(80<<20, footprint.HostProcess{})
 	m, _ = newManager(t)
 	m.Disk = nil
-	m.Partitions = newSet(t, store.NewMemory(0).Within(budget))
+	m.Partitions = partitiontest.NewSet(t, store.NewMemory(0).Within(budget))
 	t.Cleanup(m.Close)
 	overwrite = func() {
 		value := make([]byte, 4000)

@@ -9,35 +9,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
-	"github.com/prakashpandey/vegadb/internal/node/peers"
-	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
-	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/testkit/partitiontest"
 )
-
-// newSet returns a set of two standalone partitions that are ready for use.
-func newSet(t *testing.T, memory *store.Memory) *partition.Set {
-	set := partition.NewSet(partition.Config{
-		Commands: types.Table(), Memory: memory, Standby: new(standby.State),
-		Clock:    &monoclock.Clock{Wall: time.Now, Start: time.Now()},
-		Founding: 2, MaxPartitions: 2, Policy: wal.Always,
-		Leaders: peers.NewLeaders(ring.NodeID{1}, 3), Peers: peers.NewStates(), Own: new(peers.Own),
-		View:  func() *meta.State { return nil },
-		Fatal: func(doing string, err error) { t.Errorf("fatal error: cannot %s: %v", doing, err) },
-	})
-	set.SetReady(true)
-	t.Cleanup(set.CloseTables)
-	return set
-}
 
 // put sets a key in partition 0, regardless of the key's slot.
 func put(t *testing.T, set *partition.Set, key, value string) {
@@ -67,7 +46,7 @@ func (f diskFunc) OpenForBackup(ctx context.Context, m snapshot.Meta, s snapshot
 func newManager(t *testing.T) (*Manager, *atomic.Int64) {
 	clockOffset := new(atomic.Int64)
 	m := NewManager(ManagerOptions{
-		Partitions: newSet(t, store.NewMemory(0)), Founding: 2, Rand: rand.Reader,
+		Partitions: partitiontest.NewSet(t, store.NewMemory(0)), Founding: 2, Rand: rand.Reader,
 		Clock: func() time.Time { return time.Now().Add(time.Duration(clockOffset.Load())) },
 	})
 	m.Disk = diskFunc(m.writeInMemory)

@@ -10,38 +10,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
-	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
-	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
-	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/testkit/partitiontest"
 )
-
-// newSet returns a set of two standalone partitions that are ready for use.
-func newSet(t *testing.T, memory *store.Memory) *partition.Set {
-	set := partition.NewSet(partition.Config{
-		Commands: types.Table(), Memory: memory, Standby: new(standby.State),
-		Clock:    &monoclock.Clock{Wall: time.Now, Start: time.Now()},
-		Founding: 2, MaxPartitions: 2, Policy: wal.Always,
-		Leaders: peers.NewLeaders(ring.NodeID{1}, 3), Peers: peers.NewStates(), Own: new(peers.Own),
-		View:  func() *meta.State { return nil },
-		Fatal: func(doing string, err error) { t.Errorf("fatal error: cannot %s: %v", doing, err) },
-	})
-	set.SetReady(true)
-	t.Cleanup(set.CloseTables)
-	return set
-}
 
 // put sets a key in partition 0, regardless of the key's slot.
 func put(t *testing.T, set *partition.Set, key, value string) {
@@ -67,7 +47,7 @@ func newStore(t *testing.T) (*snapshots.Store, snapshots.StoreOptions, *wal.Log)
 	var err error
 	o.Dir, err = datadir.Open(o.FS, "data", datadir.Want{Partitions: 2, Rand: rand.Reader, Now: time.Now})
 	check(t, err)
-	o.Partitions = newSet(t, o.Memory)
+	o.Partitions = partitiontest.NewSet(t, o.Memory)
 	log, err := wal.Open(wal.Options{
 		FS: o.FS, Dir: o.Dir.LogDir(), SegmentBytes: 32 << 10, MaxRecordBytes: 8 << 10,
 		OnDurable: func(uint64) {}, OnFatal: func(err error) { t.Error(err) },

@@ -9,33 +9,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
-	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
-	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/testkit/partitiontest"
 )
-
-// newSet returns a set of two standalone partitions that are ready for use.
-func newSet(t *testing.T, memory *store.Memory) *partition.Set {
-	set := partition.NewSet(partition.Config{
-		Commands: types.Table(), Memory: memory, Standby: new(standby.State),
-		Clock:    &monoclock.Clock{Wall: time.Now, Start: time.Now()},
-		Founding: 2, MaxPartitions: 2, Policy: wal.Always,
-		Leaders: peers.NewLeaders(ring.NodeID{1}, 3), Peers: peers.NewStates(), Own: new(peers.Own),
-		View:  func() *meta.State { return nil },
-		Fatal: func(doing string, err error) { t.Errorf("fatal error: cannot %s: %v", doing, err) },
-	})
-	set.SetReady(true)
-	t.Cleanup(set.CloseTables)
-	return set
-}
 
 // TestSwitch_ConfirmsTheRoleOnlyWhenTheSettingHasArrived asks a node twice to confirm that its
 // cluster is a standby, a read-only copy of another cluster. The role is a replicated setting,
@@ -44,7 +25,7 @@ func newSet(t *testing.T, memory *store.Memory) *partition.Set {
 // reported progress.
 func TestSwitch_ConfirmsTheRoleOnlyWhenTheSettingHasArrived(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := Switch{State: new(standby.State), Partitions: newSet(t, store.NewMemory(0))}
+		s := Switch{State: new(standby.State), Partitions: partitiontest.NewSet(t, store.NewMemory(0))}
 		// "await" is the value of the standby setting to wait for. "complete" is the replication
 		// progress in milliseconds, here an arbitrary number.
 		call := []byte(`{"await":"on","complete":77}`)
