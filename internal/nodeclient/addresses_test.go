@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -82,7 +80,7 @@ func TestAddresses_PublishedPortsFollowTheNodeIDs(t *testing.T) {
 					order := random.Perm(3)
 					ports.forward(func(port int) int { return order[port] })
 					for _, s := range fc.nodes {
-						s.dropConnections()
+						s.DropConnections()
 					}
 				case 1:
 					fc.kill(node)
@@ -102,11 +100,9 @@ func TestAddresses_AnIdleConnectionDoesNotKeepOutTheNewNode(t *testing.T) {
 	ports := &portTable{nodeAt: sameNumber}
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		checkDirect(t, fc, c)
-		var ordinary []net.Conn
+		var ordinary []*fakeSession
 		for p, s := range fc.nodes {
-			s.mu.Lock()
-			ordinary = slices.AppendSeq(ordinary, maps.Keys(s.conns))
-			s.mu.Unlock()
+			ordinary = append(ordinary, s.Conns()...)
 			body := wire.WatchBody{Partition: uint32(p), WaitMs: 1, Key: []byte(fc.keyIn(p))}
 			_ = inner(c).Forward(t.Context(), p, &wire.Request{Op: wire.OpWatch, Body: body.Append(nil)}, new(wire.Response))
 		}
@@ -155,7 +151,7 @@ func TestAddresses_LoadBalancerDoesNotMixUpNodes(t *testing.T) {
 				for range 8 {
 					checkDirect(t, fc, c)
 				}
-				fc.nodes[round%3].dropConnections()
+				fc.nodes[round%3].DropConnections()
 			}
 		}, ports.options(1), func(o *Options) { o.Connections = connections })
 	}
@@ -165,7 +161,7 @@ func TestAddresses_AdvertisedAddressReplacesAFailedSeed(t *testing.T) {
 	ports := &portTable{advertisedOpen: true, nodeAt: sameNumber}
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ports.forward(func(int) int { return -1 })
-		fc.nodes[0].dropConnections()
+		fc.nodes[0].DropConnections()
 		synctest.Wait()
 		checkDirect(t, fc, c)
 	}, ports.options(1))

@@ -3,11 +3,11 @@ package nodeclient_test
 import (
 	"context"
 	"fmt"
-	. "github.com/prakashpandey/vegadb/client"
 	"sync"
 	"sync/atomic"
 	"testing"
 
+	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -107,7 +107,7 @@ func BenchmarkPutInCluster(b *testing.B) {
 	for _, noSessions := range []bool{true, false} {
 		b.Run(fmt.Sprintf("plain=%v", noSessions), func(b *testing.B) {
 			s := newFakeServer(b)
-			s.hello = func(h wire.ClientHello) wire.ServerHello {
+			s.Hello = func(h wire.ClientHello) wire.ServerHello {
 				return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", Features: h.Features, NodeID: "n"}
 			}
 			// The second node leads nothing. It is listed only so that the client treats the server
@@ -124,7 +124,7 @@ func BenchmarkPutInCluster(b *testing.B) {
 				}
 				// The intercept hook sees each request first, and returning true skips its
 				// execution. Reply with an arbitrary version, 7.
-				fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 7, body)
+				fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 7, body)
 				return true
 			})
 			c := open(b, s, func(o *Options) { o.NoSessions = noSessions })

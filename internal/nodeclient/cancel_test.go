@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,8 +24,8 @@ import (
 // requests in flight (Options.MaxInFlight and MaxInFlightBytes).
 //
 // The tests use a fakeServer s, which keeps its data in a map and counts the connections
-// (s.accepted) and requests (s.requests) that it receives. A hook installed with s.setIntercept
-// sees each request first. It may append a reply to fs.out, and returns true to keep the server
+// (s.Accepted) and requests (s.Requests) that it receives. A hook installed with s.setIntercept
+// sees each request first. It may append a reply to fs.Out, and returns true to keep the server
 // from executing the request.
 
 // bubble runs f in a new synctest bubble, with a client that is connected to a fake server through
@@ -38,7 +38,7 @@ func bubble(t *testing.T, f func(t *testing.T, s *fakeServer, c *Client), change
 		c := open(t, s, change...)
 		f(t, s, c)
 		must(t, c.Close())
-		s.stop()
+		s.Stop()
 	})
 }
 
@@ -66,7 +66,7 @@ func withholdReplies(s *fakeServer, op wire.Op) (release func()) {
 			out = wire.AppendReply(out, id, wire.OK, 1, []byte("late"))
 		}
 		held = nil
-		session.nc.Write(out)
+		session.Write(out)
 	}
 }
 
@@ -117,7 +117,7 @@ func TestContext_NothingIsSentIfAlreadyDone(t *testing.T) {
 		if !errors.Is(err, context.Canceled) {
 			t.Error(err)
 		}
-		if n := s.requests.Load(); n != 0 {
+		if n := s.Requests.Load(); n != 0 {
 			t.Errorf("the server received %d requests, want 0", n)
 		}
 	})
@@ -160,7 +160,7 @@ func TestCancel_AbortsACallWhoseReplyIsOutstanding(t *testing.T) {
 				t.Errorf(`Get("other") after the late reply = %q, %v, want "mine"`, value, err)
 			}
 		}
-		if n := s.accepted.Load(); n != 1 {
+		if n := s.Accepted.Load(); n != 1 {
 			t.Errorf("the server accepted %d connections, want 1", n)
 		}
 	})
@@ -279,7 +279,7 @@ func TestWindow_BytesInFlightAreBounded(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		if n := s.requests.Load(); n != 2 {
+		if n := s.Requests.Load(); n != 2 {
 			t.Errorf("%d requests of 900 bytes are in flight, want 2 with a limit of 2000 bytes", n)
 		}
 		s.clearIntercept()
@@ -300,7 +300,7 @@ func TestBusy_IsRetriedAfterTheHint(t *testing.T) {
 				return false
 			}
 			// Reject the first two attempts, asking the client to retry after 700 ms.
-			fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Busy, 700, "queue is full")
+			fs.Out = wire.AppendErrorReply(fs.Out, r.ID, wire.Busy, 700, "queue is full")
 			return true
 		})
 		_, err := c.Put(context.Background(), "k", nil)
@@ -318,7 +318,7 @@ func TestBusy_KeepsItsCauseIfTheLastAttemptOfAReadTimesOut(t *testing.T) {
 		replied := false
 		s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 			if !replied {
-				fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Busy, 5, "queue is full")
+				fs.Out = wire.AppendErrorReply(fs.Out, r.ID, wire.Busy, 5, "queue is full")
 			}
 			replied = true
 			return true
@@ -335,7 +335,7 @@ func TestBusy_KeepsItsCauseIfTheLastAttemptOfAReadTimesOut(t *testing.T) {
 func TestBusy_UntilTheDeadlineIsErrBusy(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
-			fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Busy, 300, "queue is full")
+			fs.Out = wire.AppendErrorReply(fs.Out, r.ID, wire.Busy, 300, "queue is full")
 			return true
 		})
 		for _, withDeadline := range []bool{false, true} {
@@ -361,9 +361,9 @@ func TestBusy_UntilTheDeadlineIsErrBusy(t *testing.T) {
 func TestRetry_FinalErrorsAreNotRetried(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		for _, status := range []wire.Status{wire.MemoryLimit, wire.NoSpace, wire.Internal, wire.PermissionDenied, wire.Timeout, wire.UnknownOutcome} {
-			s.requests.Store(0)
+			s.Requests.Store(0)
 			s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
-				fs.out = wire.AppendErrorReply(fs.out, r.ID, status, 0, "because")
+				fs.Out = wire.AppendErrorReply(fs.Out, r.ID, status, 0, "because")
 				return true
 			})
 			_, err := c.Put(context.Background(), "k", nil)
@@ -371,7 +371,7 @@ func TestRetry_FinalErrorsAreNotRetried(t *testing.T) {
 			if !errors.As(err, &e) || e.Status != Status(status) || !strings.HasSuffix(e.Message, "because") {
 				t.Errorf("the error is %v, want an *Error with status %v and the server's message", err, status)
 			}
-			if n := s.requests.Load(); n != 1 {
+			if n := s.Requests.Load(); n != 1 {
 				t.Errorf("after status %v, the server received %d requests, want 1", status, n)
 			}
 		}
@@ -393,9 +393,9 @@ func TestTimeout_ClosesTheConnectionToASilentServer(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		began := time.Now()
 		// Ignore every request on the first connection, including PINGs.
-		s.setIntercept(func(*fakeSession, *wire.Request) bool { return s.accepted.Load() == 1 })
+		s.setIntercept(func(*fakeSession, *wire.Request) bool { return s.Accepted.Load() == 1 })
 		// Data that the server sends on its own initiative is no reason to keep waiting.
-		time.AfterFunc(2*nodeclient.ProbeAfter-time.Second, func() { s.push(wire.AppendTopologyPush(nil, &wire.Topology{})) })
+		time.AfterFunc(2*nodeclient.ProbeAfter-time.Second, func() { s.Push(wire.AppendTopologyPush(nil, &wire.Topology{})) })
 		_, err := c.Put(context.Background(), "k", nil)
 		e := wantErr(t, err, ErrUnknownOutcome)
 		if !strings.Contains(e.Error(), "has not responded") {
@@ -417,15 +417,13 @@ func TestTimeout_ReplacesAllStalledConnectionsTogether(t *testing.T) {
 	const connections = 3
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		time.Sleep(time.Minute) // let every connection open
-		s.mu.Lock()
-		stalled := maps.Clone(s.conns)
-		s.mu.Unlock()
+		stalled := s.Conns()
 		s.setIntercept(func(session *fakeSession, _ *wire.Request) bool {
-			return stalled[session.nc] != nil
+			return slices.Contains(stalled, session)
 		})
 		go func() { _, _ = c.Put(context.Background(), "k", nil) }() // uses only one connection
 		time.Sleep(2*nodeclient.ProbeAfter + 2*nodeclient.SilentAfter)
-		if got := s.accepted.Load(); got != 2*connections {
+		if got := s.Accepted.Load(); got != 2*connections {
 			t.Errorf("the server accepted %d connections, want %d", got, 2*connections)
 		}
 	}, func(o *Options) { o.Timeout, o.Connections = time.Hour, connections })
@@ -435,7 +433,7 @@ func TestTimeout_CountsAPauseOfTheClientAsSilence(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		time.Sleep(time.Minute) // let the sweeper fall asleep
 		inner(c).HoldSweeper()  // keep it asleep, so that the test supplies the ticks
-		s.setIntercept(func(*fakeSession, *wire.Request) bool { return s.accepted.Load() == 1 })
+		s.setIntercept(func(*fakeSession, *wire.Request) bool { return s.Accepted.Load() == 1 })
 		result := make(chan error, 1)
 		go func() { _, err := c.Get(context.Background(), "k"); result <- err }()
 		synctest.Wait()
@@ -461,13 +459,13 @@ func TestTimeout_ChecksAnIdleConnectionAfterAPause(t *testing.T) {
 			time.Sleep(time.Minute) // let the sweeper fall asleep
 			inner(c).HoldSweeper()  // keep it asleep, so that the test supplies the ticks
 			must(t, c.Ping(context.Background()))
-			s.setIntercept(func(*fakeSession, *wire.Request) bool { return stalled && s.accepted.Load() == 1 })
+			s.setIntercept(func(*fakeSession, *wire.Request) bool { return stalled && s.Accepted.Load() == 1 })
 			inner(c).SweepOnce(0, time.Minute) // the pause
 			for range 2 * nodeclient.SilentAfter / nodeclient.MaxTick {
 				time.Sleep(nodeclient.MaxTick)
 				inner(c).SweepOnce(0, nodeclient.MaxTick)
 			}
-			if got := int(s.accepted.Load()); got != want {
+			if got := int(s.Accepted.Load()); got != want {
 				t.Errorf("stalled = %v: the server accepted %d connections, want %d", stalled, got, want)
 			}
 		})
@@ -495,7 +493,7 @@ func TestTimeout_ChecksAConnectionWhenItsPathRecovers(t *testing.T) {
 	}
 	for stalled, want := range map[bool]int{false: 1, true: 2} {
 		bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-			s.setIntercept(func(*fakeSession, *wire.Request) bool { return stalled && s.accepted.Load() == 1 })
+			s.setIntercept(func(*fakeSession, *wire.Request) bool { return stalled && s.Accepted.Load() == 1 })
 			recovered.Store(true)
 			began := time.Now()
 			_, err := c.Get(context.Background(), "k")
@@ -504,7 +502,7 @@ func TestTimeout_ChecksAConnectionWhenItsPathRecovers(t *testing.T) {
 				t.Errorf("stalled = %v: Get() took %v, want about %v at most", stalled, took, nodeclient.SilentAfter)
 			}
 			time.Sleep(time.Minute)
-			if got := int(s.accepted.Load()); got != want {
+			if got := int(s.Accepted.Load()); got != want {
 				t.Errorf("stalled = %v: the server accepted %d connections, want %d", stalled, got, want)
 			}
 		}, monitor)
@@ -521,7 +519,7 @@ func TestIdleClient_SleepsAndKeepsItsConnection(t *testing.T) {
 			t.Errorf("after an idle hour, sweeper awake = %v at tick %d, want it asleep within 100 ticks", awake, tick)
 		}
 		must(t, c.Ping(context.Background()))
-		if n := s.accepted.Load(); n != 1 {
+		if n := s.Accepted.Load(); n != 1 {
 			t.Errorf("the server accepted %d connections, want 1", n)
 		}
 	})

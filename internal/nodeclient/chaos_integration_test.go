@@ -16,7 +16,6 @@ import (
 	"time"
 
 	. "github.com/prakashpandey/vegadb/client"
-
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -32,7 +31,7 @@ import (
 //   - kill closes a node's connections and rejects new ones until revive. hang leaves them open,
 //     but stops processing requests until unhang.
 //   - setHooks(before, after) runs functions around each request. Either can change the pending
-//     reply in fs.out, and before returns true to skip the request.
+//     reply in fs.Out, and before returns true to skip the request.
 
 // The faults that nemesis injects.
 const (
@@ -92,7 +91,7 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 			time.Sleep(time.Duration(rng.IntN(1500)) * time.Millisecond)
 			fc.failOver(node)
 		case faultDroppedConnections:
-			fc.nodes[node].dropConnections()
+			fc.nodes[node].DropConnections()
 		case faultNoHints:
 			fc.mu.Lock()
 			fc.hints = rng.IntN(2) == 0
@@ -103,7 +102,7 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 			old := fc.topology()
 			fc.mu.Unlock()
 			time.AfterFunc(time.Duration(rng.IntN(300))*time.Millisecond, func() {
-				fc.nodes[node].push(wire.AppendTopologyPush(nil, old))
+				fc.nodes[node].Push(wire.AppendTopologyPush(nil, old))
 			})
 		case faultLostReplies:
 			var left atomic.Int32
@@ -115,11 +114,11 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 				if !r.Writes() || left.Add(-1) < 0 {
 					return
 				}
-				fs.out = nil
+				fs.Out = nil
 				if closes {
-					fs.nc.Close()
+					fs.Close()
 				} else {
-					fs.out = wire.AppendErrorReply(nil, r.ID, wire.UnknownOutcome, 0, "")
+					fs.Out = wire.AppendErrorReply(nil, r.ID, wire.UnknownOutcome, 0, "")
 				}
 			})
 		case faultRejections:
@@ -130,7 +129,7 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 				if r.Op == wire.OpTopology || left.Add(-1) < 0 {
 					return false
 				}
-				fs.out = wire.AppendErrorReply(fs.out, r.ID, status, 0, "")
+				fs.Out = wire.AppendErrorReply(fs.Out, r.ID, status, 0, "")
 				return true
 			}, nil)
 		}
@@ -284,7 +283,7 @@ func TestChaos_SessionsMaskBrokenConnections(t *testing.T) {
 				case <-stop:
 					return
 				case <-time.After(10 * time.Millisecond):
-					fc.nodes[i%3].dropConnections()
+					fc.nodes[i%3].DropConnections()
 				}
 			}
 		})

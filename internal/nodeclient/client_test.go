@@ -21,7 +21,7 @@ import (
 
 // This file tests the basic key-value API and defines helpers that the other test files share. A
 // fakeServer is an in-process server that implements the native protocol on top of a map. A test
-// can replace its handshake reply (s.hello), or inspect each request with s.setIntercept, whose
+// can replace its handshake reply (s.Hello), or inspect each request with s.setIntercept, whose
 // hook returns false to let the server execute the request as usual.
 
 // TestMain checks for leaked goroutines, ignoring those that the server's dependencies start during
@@ -37,7 +37,7 @@ func open(t testing.TB, s *fakeServer, configure ...func(*Options)) *Client {
 	t.Helper()
 	opts := Options{Addresses: []string{s.address()}}
 	if s.listener == nil {
-		opts.Dial = s.dialPipe
+		opts.Dial = s.DialPipe
 	}
 	for _, f := range configure {
 		f(&opts)
@@ -472,7 +472,7 @@ func TestServerCalls_ReturnTheServersReplies(t *testing.T) {
 
 func TestValidation_OversizedRequestsAreNotSent(t *testing.T) {
 	s := newFakeServer(t)
-	s.hello = func(wire.ClientHello) wire.ServerHello {
+	s.Hello = func(wire.ClientHello) wire.ServerHello {
 		return wire.ServerHello{Version: 1, Limits: wire.Limits{MaxFrame: 4096, MaxKey: 10, MaxValue: 100, MaxBatch: 3, MaxScan: 10}}
 	}
 	c := open(t, s)
@@ -488,7 +488,7 @@ func TestValidation_OversizedRequestsAreNotSent(t *testing.T) {
 	}
 	_, err = c.Batch(ctx, &b)
 	wantErr(t, err, ErrTooLarge)
-	if n := s.requests.Load(); n != 0 {
+	if n := s.Requests.Load(); n != 0 {
 		t.Fatalf("the server received %d requests, want 0", n)
 	}
 	// A key that is exactly at its limit is sent. So is a longer value, because the server's limit on

@@ -26,7 +26,7 @@ import (
 //   - hang(n) keeps the connections open, but stops processing requests until unhang(n).
 //   - failOver(n) moves node n's partitions to a healthy node, and notifies the client if
 //     fc.pushing is set, as it is by default.
-//   - setHooks installs a function that sees each request first. It can append a reply to fs.out
+//   - setHooks installs a function that sees each request first. It can append a reply to fs.Out
 //     and return true to skip the request.
 
 // Node 1 dies, and its partitions fail over one second later. Writes to the other partitions must
@@ -91,7 +91,7 @@ func TestFailover_TheDeadlineDoesNotHideWhyAPartitionIsUnavailable(t *testing.T)
 					return false
 				}
 				time.Sleep(delay)
-				fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Unavailable, 0, reason)
+				fs.Out = wire.AppendErrorReply(fs.Out, r.ID, wire.Unavailable, 0, reason)
 				return true
 			}, nil)
 			for name, call := range map[string]func(context.Context) error{
@@ -120,7 +120,7 @@ func TestFailover_AnUnknownOutcomeNamesTheUnavailablePartition(t *testing.T) {
 			if r.Op != wire.OpPut {
 				return false
 			}
-			fs.out = wire.AppendErrorReply(fs.out, r.ID, status, 0, "no leader")
+			fs.Out = wire.AppendErrorReply(fs.Out, r.ID, status, 0, "no leader")
 			status = wire.Unavailable
 			return true
 		}, nil)

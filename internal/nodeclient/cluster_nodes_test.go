@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	. "github.com/prakashpandey/vegadb/client"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -44,9 +44,7 @@ func TestTopology_NodesComeAndGoWithTheTopology(t *testing.T) {
 		connections := func(node int) int {
 			synctest.Wait()
 			s := fc.nodes[node]
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			return len(s.conns)
+			return len(s.Conns())
 		}
 		if connections(3) != 1 {
 			t.Fatalf("node 3 has %d connections, want 1", connections(3))
@@ -297,7 +295,7 @@ func TestFlush_IsRetriedOnlyIfBothServersSupportSessions(t *testing.T) {
 			var attempts atomic.Int32
 			// Offer test.first until the first FLUSH arrives, and test.second afterward. The client
 			// is disconnected below so that it sees this handshake.
-			fc.nodes[0].hello = func(wire.ClientHello) wire.ServerHello {
+			fc.nodes[0].Hello = func(wire.ClientHello) wire.ServerHello {
 				hello := wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", NodeID: "id-0"}
 				hello.Features = test.first
 				if attempts.Load() > 0 {
@@ -305,12 +303,12 @@ func TestFlush_IsRetriedOnlyIfBothServersSupportSessions(t *testing.T) {
 				}
 				return hello
 			}
-			fc.nodes[0].dropConnections()
+			fc.nodes[0].DropConnections()
 			time.Sleep(time.Minute)
 			fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 				lost := r.Op == wire.OpFlush && attempts.Add(1) == 1
 				if lost {
-					fc.nodes[0].dropConnections()
+					fc.nodes[0].DropConnections()
 				}
 				return lost
 			}, nil)
@@ -328,7 +326,7 @@ func TestWithNode_SelectsTheNode(t *testing.T) {
 		fc.setHooks(func(node int, fs *fakeSession, r *wire.Request) bool {
 			lastNode = node
 			if r.Op == wire.OpAdmin {
-				fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, []byte("{}"))
+				fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 0, []byte("{}"))
 				return true
 			}
 			return false

@@ -22,7 +22,7 @@ import (
 // nodes and three partitions. Every node holds a replica of every partition, node p leads partition
 // p, and fc.keyIn(p) is a key in that partition. fc.kill disconnects a node, and fc.hang makes it
 // stop replying. fc.setHooks installs a function that sees each request first, and that can append
-// its own reply to fs.out and return true to skip the request.
+// its own reply to fs.Out and return true to skip the request.
 
 func TestRelaxedReads_GoToReplicasInTheSameZone(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
@@ -104,7 +104,7 @@ func TestRelaxedReads_FallBackToTheLeaderWhenRejected(t *testing.T) {
 				if r.Op != wire.OpGet || node == 0 {
 					return false
 				}
-				fs.out = wire.AppendErrorReply(fs.out, r.ID, status, 0, "no replica that may be read")
+				fs.Out = wire.AppendErrorReply(fs.Out, r.ID, status, 0, "no replica that may be read")
 				return true
 			}, nil)
 			for range 20 {
@@ -128,7 +128,7 @@ func TestRelaxedReads_RedirectToADeadLeaderDoesNotOverrideTheTopology(t *testing
 			if r.Op != wire.OpGet || node != 1 {
 				return false
 			}
-			fs.out = wire.AppendNotLeader(fs.out, r.ID, fakeAddress(2), fc.epoch, "not here")
+			fs.Out = fc.appendNotLeader(fs.Out, r, fakeAddress(2))
 			return true
 		}, nil)
 		began := time.Now()

@@ -3,7 +3,6 @@ package nodeclient_test
 import (
 	"context"
 	"fmt"
-	. "github.com/prakashpandey/vegadb/client"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -78,7 +78,7 @@ func TestRouting_OneConnectionPerNode(t *testing.T) {
 			must(t, err)
 		}
 		for i, s := range fc.nodes {
-			if n := s.accepted.Load(); n != 1 {
+			if n := s.Accepted.Load(); n != 1 {
 				t.Errorf("got %d connections to node %d, want 1", n, i)
 			}
 		}
@@ -131,7 +131,7 @@ func TestRouting_StaleTopologyIsIgnored(t *testing.T) {
 		synctest.Wait()
 		// A lagging node pushes the topology from before the leader change. The client must keep
 		// sending to node 2.
-		fc.nodes[1].push(wire.AppendTopologyPush(nil, old))
+		fc.nodes[1].Push(wire.AppendTopologyPush(nil, old))
 		synctest.Wait()
 		_, err := c.Put(context.Background(), fc.keyIn(0), nil)
 		must(t, err)
@@ -143,14 +143,14 @@ func TestRouting_StaleTopologyIsIgnored(t *testing.T) {
 		fc.pushing = false
 		fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool { // prevent topology refreshes
 			if r.Op == wire.OpTopology {
-				fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Loading, 0, "")
+				fs.Out = wire.AppendErrorReply(fs.Out, r.ID, wire.Loading, 0, "")
 			}
 			return r.Op == wire.OpTopology
 		}, nil)
 		fc.lead(1, 0)
 		_, err = c.Put(context.Background(), fc.keyIn(0), nil)
 		must(t, err)
-		fc.nodes[0].push(wire.AppendTopologyPush(nil, before))
+		fc.nodes[0].Push(wire.AppendTopologyPush(nil, before))
 		synctest.Wait()
 		_, err = c.Put(context.Background(), fc.keyIn(0), nil)
 		must(t, err)
@@ -160,7 +160,7 @@ func TestRouting_StaleTopologyIsIgnored(t *testing.T) {
 		// A topology from an earlier epoch must be ignored entirely.
 		older := *before
 		older.Epoch = 0
-		fc.nodes[0].push(wire.AppendTopologyPush(nil, &older))
+		fc.nodes[0].Push(wire.AppendTopologyPush(nil, &older))
 		synctest.Wait()
 		if top, err := c.Topology(context.Background()); err != nil || top.Epoch != 1 {
 			t.Errorf("Topology() = %+v, %v, want epoch 1", top, err)

@@ -15,7 +15,7 @@ import (
 //
 // bubble runs a test on a simulated clock, with a client c that is connected to a fake server s.
 // The hook given to s.setIntercept plays the server's part: it inspects request r, appends a reply
-// to fs.out, and returns true to mark the request as handled.
+// to fs.Out, and returns true to mark the request as handled.
 
 // decodeCommand decodes the body of a COMMAND request into its RESP version and arguments.
 func decodeCommand(t *testing.T, body []byte) (version uint8, args []string) {
@@ -44,7 +44,7 @@ func TestDo_SendsACommandAndReturnsItsReply(t *testing.T) {
 				t.Errorf("the server got %+v with RESP%d and arguments %q, want a read-only RESP3 GETRANGE",
 					r, version, args)
 			}
-			fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, []byte("$2\r\nhi\r\n"))
+			fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 0, []byte("$2\r\nhi\r\n"))
 			return true
 		})
 		// The last two arguments mark the command as read-only and request a RESP3 reply. The nil
@@ -61,7 +61,7 @@ func TestDo_SendsACommandAndReturnsItsReply(t *testing.T) {
 				t.Errorf("the server got %+v with %d arguments, want a write with 3 arguments and the whole value",
 					r.Op, len(args))
 			}
-			fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, []byte("+OK\r\n"))
+			fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 0, []byte("+OK\r\n"))
 			return true
 		})
 		_, err = c.DoKey(context.Background(), []byte("k"), [][]byte{[]byte("SET"), []byte("k"), large}, false, 2, WithAcks(AcksQuorum))
@@ -94,10 +94,10 @@ func TestDo_LostCommandIsRetriedOnlyIfReadOnly(t *testing.T) {
 			s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 				if !lost {
 					lost = true
-					fs.nc.Close()
+					fs.Close()
 					return true
 				}
-				fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, []byte("+OK\r\n"))
+				fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 0, []byte("+OK\r\n"))
 				return true
 			})
 			_, err := c.DoRaw(context.Background(), [][]byte{[]byte("X"), []byte("k")}, readOnly, 2)
@@ -116,7 +116,7 @@ func TestAdmin_CarriesJSON(t *testing.T) {
 			if r.Op != wire.OpAdmin || string(r.Body) != `{"op":"status"}` {
 				t.Errorf("the server got %v with %s, want ADMIN with the status request", r.Op, r.Body)
 			}
-			fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, []byte(`{"nodes":[]}`))
+			fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 0, []byte(`{"nodes":[]}`))
 			return true
 		})
 		reply, err := c.Admin(context.Background(), []byte(`{"op":"status"}`))

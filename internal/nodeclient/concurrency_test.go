@@ -12,7 +12,6 @@ import (
 	"time"
 
 	. "github.com/prakashpandey/vegadb/client"
-
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -34,7 +33,7 @@ func TestConcurrency_CancelingDoesNotAffectOtherCalls(t *testing.T) {
 			case <-stop:
 				return
 			case <-time.After(20 * time.Millisecond):
-				s.dropConnections()
+				s.DropConnections()
 			}
 		}
 	})
@@ -126,9 +125,9 @@ func staticServer(t testing.TB, value []byte) *fakeServer {
 	s := newFakeServer(t)
 	s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 		if r.Op == wire.OpGet {
-			fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 7, value)
+			fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 7, value)
 		} else {
-			fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 7, nil)
+			fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 7, nil)
 		}
 		return true
 	})

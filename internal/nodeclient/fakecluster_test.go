@@ -27,6 +27,7 @@ type fakeCluster struct {
 	t     testing.TB
 	store *fakeServer // holds the data; accepts no connections
 	nodes []*fakeServer
+	late  sync.Map // the sessions that have hung, whose requests the client may have abandoned
 
 	mu       sync.Mutex
 	epoch    uint64                   // guarded by mu, as are all of the following fields
@@ -70,7 +71,7 @@ func newFakeCluster(t testing.TB, nodes, partitions int) *fakeCluster {
 		hung: map[int]chan struct{}{}, down: map[int]bool{}, zones: make([]string, nodes)}
 	for i := range nodes {
 		s := newPipeServer(t)
-		s.hello = func(h wire.ClientHello) wire.ServerHello {
+		s.Hello = func(h wire.ClientHello) wire.ServerHello {
 			return wire.ServerHello{Version: h.Negotiate(), Limits: wire.DefaultLimits(), ClusterID: "c", NodeID: fmt.Sprint("id-", i),
 				Features: h.Features & (wire.FeaturePush | wire.FeatureSessions), TimeMs: uint64(time.Now().UnixMilli())}
 		}
@@ -99,7 +100,7 @@ func (fc *fakeCluster) dial(ctx context.Context, network, address string) (net.C
 			if down {
 				return nil, errors.New("connection refused")
 			}
-			return s.dialPipe(ctx, network, address)
+			return s.DialPipe(ctx, network, address)
 		}
 	}
 	return nil, fmt.Errorf("no route to %s", address)
@@ -114,7 +115,7 @@ func (fc *fakeCluster) stop() {
 	}
 	fc.mu.Unlock()
 	for _, s := range fc.nodes {
-		s.stop()
+		s.Stop()
 	}
 }
 
@@ -214,7 +215,7 @@ func (fc *fakeCluster) push() {
 	frame := wire.AppendTopologyPush(nil, fc.topology())
 	for i, s := range fc.nodes {
 		if fc.hung[i] == nil && !fc.down[i] {
-			s.push(frame)
+			s.Push(frame)
 		}
 	}
 }
@@ -224,7 +225,7 @@ func (fc *fakeCluster) kill(node int) {
 	fc.mu.Lock()
 	fc.down[node] = true
 	fc.mu.Unlock()
-	fc.nodes[node].dropConnections()
+	fc.nodes[node].DropConnections()
 }
 
 func (fc *fakeCluster) revive(node int) {
@@ -286,7 +287,7 @@ func (fc *fakeCluster) partitionOf(r *wire.Request) int {
 // handle serves a request on the given node. It is installed as the intercept hook of the node's
 // fakeServer.
 func (fc *fakeCluster) handle(node int, fs *fakeSession, r *wire.Request) bool {
-	if !fs.late && !fs.nc.closed.Load() {
+	if _, late := fc.late.Load(fs); !late && !fs.Closed() {
 		fc.check(r)
 	}
 	fc.mu.Lock()
@@ -296,7 +297,7 @@ func (fc *fakeCluster) handle(node int, fs *fakeSession, r *wire.Request) bool {
 	fc.mu.Unlock()
 	if hung != nil {
 		<-hung
-		fs.late = true
+		fc.late.Store(fs, true)
 	}
 	if before != nil && before(node, fs, r) {
 		return true
@@ -350,7 +351,7 @@ func (fc *fakeCluster) execute(node int, fs *fakeSession, r *wire.Request) {
 	defer fc.mu.Unlock()
 	switch r.Op {
 	case wire.OpTopology:
-		fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, fc.topology().Append(nil))
+		fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 0, fc.topology().Append(nil))
 		return
 	case wire.OpGetBatch, wire.OpWriteBatch:
 		fc.executeBatch(node, fs, r)
@@ -368,11 +369,11 @@ func (fc *fakeCluster) execute(node int, fs *fakeSession, r *wire.Request) {
 		return
 	}
 	if r.Flags&wire.FlagSession != 0 && r.Writes() {
-		fs.out = fc.executeOnce(fakeWrite{r.Session, r.Sequence, p}, r,
-			func() []byte { return fc.executeSingle(node, fs, r, p) }, fs.out)
+		fs.Out = fc.executeOnce(fakeWrite{r.Session, r.Sequence, p}, r,
+			func() []byte { return fc.executeSingle(node, r, p) }, fs.Out)
 		return
 	}
-	fs.out = append(fs.out, fc.executeSingle(node, fs, r, p)...)
+	fs.Out = append(fs.Out, fc.executeSingle(node, r, p)...)
 }
 
 // serves reports whether node may serve r for partition p. fc.mu must be held.
@@ -388,7 +389,17 @@ func (fc *fakeCluster) reject(fs *fakeSession, r *wire.Request, p int) {
 	if fc.hints && fc.leaders[p] >= 0 {
 		leader = fakeAddress(fc.leaders[p])
 	}
-	fs.out = wire.AppendNotLeader(fs.out, r.ID, leader, fc.epoch, "not here")
+	fs.Out = fc.appendNotLeader(fs.Out, r, leader)
+}
+
+// appendNotLeader appends a reply that redirects r to the address leader, which may be empty.
+func (fc *fakeCluster) appendNotLeader(out []byte, r *wire.Request, leader string) []byte {
+	reply := wire.Response{ID: r.ID, Status: wire.NotLeader, Flags: wire.ReplyEpoch, Epoch: fc.epoch,
+		Leader: []byte(leader), Body: []byte("not here")}
+	if leader != "" {
+		reply.Flags |= wire.ReplyLeader
+	}
+	return reply.Append(out)
 }
 
 // executeOnce executes a write in a session and appends its reply to out. If the write has been
@@ -412,19 +423,18 @@ func (fc *fakeCluster) executeOnce(w fakeWrite, r *wire.Request, execute func() 
 }
 
 // executeSingle executes a single-key request and returns the encoded reply. fc.mu must be held.
-func (fc *fakeCluster) executeSingle(node int, fs *fakeSession, r *wire.Request, p int) []byte {
+func (fc *fakeCluster) executeSingle(node int, r *wire.Request, p int) []byte {
 	if p >= 0 {
 		fc.log = append(fc.log, fmt.Sprintf("%d %s %s", node, r.Op, wire.KeyOf(r.Op, r.OpFlags, r.Body)))
 	}
-	s := fakeSession{server: fc.store, lim: fs.lim}
 	if r.Op == wire.OpCommand {
 		return wire.AppendReply(nil, r.ID, wire.OK, 0, []byte("+OK\r\n"))
 	}
-	s.execute(r, &s.lim)
+	out := fc.store.execute(nil, r)
 	if p < 0 {
-		return s.out
+		return out
 	}
-	frame, _, _ := wire.ParseFrame(s.out, wire.DefaultLimits().MaxFrame)
+	frame, _, _ := wire.ParseFrame(out, wire.DefaultLimits().MaxFrame)
 	var reply wire.Response
 	must(fc.t, reply.Decode(frame))
 	fc.applied[p] = max(fc.applied[p], reply.Version)
@@ -451,7 +461,7 @@ func (fc *fakeCluster) executeBatch(node int, fs *fakeSession, r *wire.Request) 
 			body = wire.AppendItem(body, wire.NotLeader, 0, nil)
 			return
 		}
-		frame, _, _ := wire.ParseFrame(fc.executeSingle(node, fs, &itemReq, p), 1<<30)
+		frame, _, _ := wire.ParseFrame(fc.executeSingle(node, &itemReq, p), 1<<30)
 		var reply wire.Response
 		must(fc.t, reply.Decode(frame))
 		if reply.Status >= wire.InvalidArgument {
@@ -461,16 +471,16 @@ func (fc *fakeCluster) executeBatch(node int, fs *fakeSession, r *wire.Request) 
 	}
 	if r.Op == wire.OpGetBatch {
 		var keys wire.Keys
-		must(fc.t, keys.Decode(r.Body, &fs.lim))
-		for key, ok, _ := keys.Next(&fs.lim); ok; key, ok, _ = keys.Next(&fs.lim) {
+		must(fc.t, keys.Decode(r.Body, &fakeLimits))
+		for key, ok, _ := keys.Next(&fakeLimits); ok; key, ok, _ = keys.Next(&fakeLimits) {
 			add(wire.OpGet, 0, key)
 		}
 		wire.FinishBatch(body, 0, n)
-		fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, body)
+		fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 0, body)
 		return
 	}
 	var items wire.WriteItems
-	must(fc.t, items.Decode(r.Body, &fs.lim))
+	must(fc.t, items.Decode(r.Body, &fakeLimits))
 	partitions := map[int]bool{}
 	execute := func() []byte {
 		var item wire.WriteItem
@@ -490,18 +500,18 @@ func (fc *fakeCluster) executeBatch(node int, fs *fakeSession, r *wire.Request) 
 		partition = p
 	}
 	if r.Flags&wire.FlagSession == 0 {
-		fs.out = append(fs.out, execute()...)
+		fs.Out = append(fs.Out, execute()...)
 		return
 	}
 	if len(partitions) > 1 { // the client believes that the node is standalone
-		fs.out = fc.executeOnce(fakeWrite{r.Session, r.Sequence, -1}, r, execute, fs.out)
+		fs.Out = fc.executeOnce(fakeWrite{r.Session, r.Sequence, -1}, r, execute, fs.Out)
 		return
 	}
 	if fc.leaders[partition] != node {
-		fs.out = append(fs.out, execute()...) // every item is rejected
+		fs.Out = append(fs.Out, execute()...) // every item is rejected
 		return
 	}
-	fs.out = fc.executeOnce(fakeWrite{r.Session, r.Sequence, partition}, r, execute, fs.out)
+	fs.Out = fc.executeOnce(fakeWrite{r.Session, r.Sequence, partition}, r, execute, fs.Out)
 }
 
 // executeScan returns one page of the partition named in the cursor. The cursor's low 32 bits are
@@ -509,7 +519,7 @@ func (fc *fakeCluster) executeBatch(node int, fs *fakeSession, r *wire.Request) 
 // wrong node can be detected. fc.mu must be held.
 func (fc *fakeCluster) executeScan(node int, fs *fakeSession, r *wire.Request) {
 	var b wire.ScanBody
-	must(fc.t, b.Decode(r.Body, &fs.lim))
+	must(fc.t, b.Decode(r.Body, &fakeLimits))
 	p := int(b.Cursor >> 48)
 	inner := b.Cursor & (1<<48 - 1)
 	if p >= len(fc.leaders) || !fc.serves(node, p, r) {
@@ -547,7 +557,7 @@ func (fc *fakeCluster) executeScan(node int, fs *fakeSession, r *wire.Request) {
 		}
 	}
 	wire.FinishScanPage(body, 0, next, to-from)
-	fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, body)
+	fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 0, body)
 }
 
 // executeAll handles COUNT, for which it counts the keys in the partitions that the node leads, and
@@ -568,7 +578,7 @@ func (fc *fakeCluster) executeAll(node int, fs *fakeSession, r *wire.Request) {
 	if r.Op == wire.OpCount {
 		body = wire.AppendInt(nil, int64(n))
 	}
-	fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, body)
+	fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 0, body)
 }
 
 // keysIn returns n keys that belong to partition p.

@@ -2,9 +2,6 @@ package nodeclient_test
 
 import (
 	"bytes"
-	"context"
-	"errors"
-	"fmt"
 	"net"
 	"sort"
 	"strconv"
@@ -15,27 +12,22 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/fakenode"
 )
 
-// A fakeServer implements the native protocol on top of a map, with one goroutine per connection.
-// Its hooks allow a test to inject faults at any point.
+// A fakeServer implements the native protocol on top of a map. Its hooks allow a test to inject
+// faults at any point.
 type fakeServer struct {
+	fakenode.Server
 	t        testing.TB
 	listener net.Listener
-	hello    func(wire.ClientHello) wire.ServerHello // if nil, every client is accepted
 	// intercept, if set, is called before each request is executed, and may append replies to
-	// s.out. If it returns true, the request is considered handled and is not executed.
+	// s.Out. If it returns true, the request is considered handled and is not executed.
 	intercept atomic.Pointer[func(s *fakeSession, r *wire.Request) bool]
 
 	mu      sync.Mutex
-	entries map[string]fakeEntry      // guarded by mu
-	version uint64                    // guarded by mu
-	conns   map[net.Conn]*fakeSession // guarded by mu
-	stopped bool                      // guarded by mu
-
-	wg       sync.WaitGroup
-	accepted atomic.Int64
-	requests atomic.Int64
+	entries map[string]fakeEntry // guarded by mu
+	version uint64               // guarded by mu
 }
 
 type fakeEntry struct {
@@ -44,77 +36,29 @@ type fakeEntry struct {
 	expireAt uint64
 }
 
-// A fakeSession is the server side of one connection. Replies accumulate in out, and are written
-// once no complete request remains in the read buffer.
-type fakeSession struct {
-	server *fakeServer
-	nc     *trackedConn
-	late   bool // the session has hung, so the client may have abandoned its requests
-	out    []byte
-	r      wire.Request
-	lim    wire.Limits
+type fakeSession = fakenode.Conn
 
-	writeMu sync.Mutex
-	greeted bool // the hello has been written; guarded by writeMu
-}
-
-// trackedConn is a net.Conn that records whether the server side has closed it.
-type trackedConn struct {
-	net.Conn
-	closed atomic.Bool
-}
-
-func (c *trackedConn) Close() error {
-	c.closed.Store(true)
-	return c.Conn.Close()
-}
-
-// write sends complete frames. It holds a lock because other goroutines may push frames
-// concurrently.
-func (s *fakeSession) write(b []byte, greeting bool) error {
-	s.writeMu.Lock()
-	defer s.writeMu.Unlock()
-	s.greeted = s.greeted || greeting
-	_, err := s.nc.Write(b)
-	return err
-}
-
-// push sends a frame on every connection that has completed the handshake.
-func (s *fakeServer) push(frame []byte) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, session := range s.conns {
-		s.wg.Go(func() {
-			session.writeMu.Lock()
-			defer session.writeMu.Unlock()
-			if session.greeted {
-				session.nc.Write(frame)
-			}
-		})
-	}
-}
+// fakeLimits are the limits that every fake enforces.
+var fakeLimits = wire.DefaultLimits()
 
 // newFakeServer returns a server that listens on a free TCP port until the test ends.
 func newFakeServer(t testing.TB) *fakeServer {
 	s := newPipeServer(t)
 	s.listen("127.0.0.1:0")
-	t.Cleanup(s.stop)
+	t.Cleanup(s.Stop)
 	return s
 }
 
-// newPipeServer returns a server that does not listen on a socket and is reached through dialPipe.
+// newPipeServer returns a server that does not listen on a socket and is reached through DialPipe.
 // This allows it to run inside a synctest bubble, with a simulated clock.
 func newPipeServer(t testing.TB) *fakeServer {
-	return &fakeServer{t: t, entries: map[string]fakeEntry{}, conns: map[net.Conn]*fakeSession{}}
-}
-
-// dialPipe connects to the server through an in-memory pipe. It is used as Options.Dial.
-func (s *fakeServer) dialPipe(context.Context, string, string) (net.Conn, error) {
-	clientEnd, serverEnd := net.Pipe()
-	if !s.adopt(serverEnd) {
-		return nil, errors.New("fake server is stopped")
+	s := &fakeServer{t: t, entries: map[string]fakeEntry{}}
+	s.Handle = func(fs *fakeSession, r *wire.Request) {
+		if f := s.intercept.Load(); f == nil || !(*f)(fs, r) {
+			fs.Out = s.execute(fs.Out, r)
+		}
 	}
-	return clientEnd, nil
+	return s
 }
 
 func (s *fakeServer) listen(address string) {
@@ -123,11 +67,7 @@ func (s *fakeServer) listen(address string) {
 		s.t.Fatal(err)
 	}
 	s.listener = l
-	s.mu.Lock()
-	s.stopped = false
-	s.mu.Unlock()
-	s.wg.Add(1)
-	go s.accept(l)
+	s.Serve(l)
 }
 
 func (s *fakeServer) address() string {
@@ -137,163 +77,19 @@ func (s *fakeServer) address() string {
 	return s.listener.Addr().String()
 }
 
-// stop immediately closes the listener and all connections, and waits for their goroutines to exit.
-func (s *fakeServer) stop() {
-	if s.listener != nil {
-		s.listener.Close()
-	}
-	s.mu.Lock()
-	s.stopped = true
-	s.mu.Unlock()
-	s.dropConnections()
-	s.wg.Wait()
-}
-
 // restart listens again on the same address, with the same data.
 func (s *fakeServer) restart() { s.listen(s.address()) }
-
-func (s *fakeServer) dropConnections() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for nc := range s.conns {
-		nc.Close()
-	}
-}
 
 func (s *fakeServer) setIntercept(f func(s *fakeSession, r *wire.Request) bool) {
 	s.intercept.Store(&f)
 }
 func (s *fakeServer) clearIntercept() { s.intercept.Store(nil) }
 
-func (s *fakeServer) accept(l net.Listener) {
-	defer s.wg.Done()
-	for {
-		nc, err := l.Accept()
-		if err != nil {
-			return
-		}
-		s.adopt(nc)
-	}
-}
-
-// adopt starts serving nc. If the server is stopped, it closes nc and returns false.
-func (s *fakeServer) adopt(nc net.Conn) bool {
+// execute executes one request and appends its reply to out.
+func (s *fakeServer) execute(out []byte, r *wire.Request) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.stopped {
-		nc.Close()
-		return false
-	}
-	session := &fakeSession{server: s, nc: &trackedConn{Conn: nc}, lim: wire.DefaultLimits()}
-	s.conns[session.nc] = session
-	s.accepted.Add(1)
-	s.wg.Add(1)
-	go s.serve(session)
-	return true
-}
-
-// serve handles one connection. It processes the handshake and all complete requests in the buffer,
-// writes the replies, and then reads more.
-func (s *fakeServer) serve(session *fakeSession) {
-	nc := session.nc
-	defer s.wg.Done()
-	defer func() {
-		nc.Close()
-		s.mu.Lock()
-		delete(s.conns, nc)
-		s.mu.Unlock()
-	}()
-	buf := make([]byte, 64<<10)
-	start := 0
-	end := 0
-	greeted := false
-	for {
-		n := 1
-		for n > 0 {
-			var err error
-			if greeted {
-				n, err = session.request(buf[start:end])
-			} else {
-				n, err = session.greet(buf[start:end])
-				greeted = n > 0
-			}
-			start += n
-			if err != nil {
-				nc.Write(session.out)
-				return
-			}
-		}
-		if len(session.out) > 0 {
-			if err := session.write(session.out, greeted); err != nil {
-				return
-			}
-			session.out = session.out[:0]
-		}
-		// Move any incomplete request to the front, and grow the buffer if that request fills it.
-		end = copy(buf, buf[start:end])
-		start = 0
-		if end == len(buf) {
-			buf = append(buf, make([]byte, len(buf))...)
-		}
-		n, err := nc.Read(buf[end:])
-		end += n
-		if err != nil {
-			return
-		}
-	}
-}
-
-var errRejected = fmt.Errorf("refused")
-
-// greet handles the client's hello at the start of buf. It returns the number of bytes consumed, or
-// 0 if the hello is incomplete.
-func (s *fakeSession) greet(buf []byte) (int, error) {
-	payload, n, err := wire.ParseHello(buf)
-	if err != nil || n == 0 {
-		return 0, err
-	}
-	var clientHello wire.ClientHello
-	if err := clientHello.Decode(payload); err != nil {
-		return 0, err
-	}
-	serverHello := wire.ServerHello{Version: clientHello.Negotiate(), Limits: wire.DefaultLimits(),
-		NodeID: "n", ClusterID: "c"}
-	if s.server.hello != nil {
-		serverHello = s.server.hello(clientHello)
-	}
-	s.out = serverHello.Append(s.out)
-	if serverHello.Status != wire.OK {
-		return n, errRejected
-	}
-	return n, nil
-}
-
-// request handles the request at the start of buf. It returns the number of bytes consumed, or 0 if
-// the request is incomplete.
-func (s *fakeSession) request(buf []byte) (int, error) {
-	lim := &s.lim
-	r := &s.r
-	frame, n, err := wire.ParseFrame(buf, lim.MaxFrame)
-	if err != nil || n == 0 {
-		return 0, err
-	}
-	s.server.requests.Add(1)
-	if err := r.Decode(frame); err != nil {
-		s.out = wire.AppendErrorReply(s.out, r.ID, wire.StatusOf(err), 0, err.Error())
-		return n, nil
-	}
-	if f := s.server.intercept.Load(); f != nil && (*f)(s, r) {
-		return n, nil
-	}
-	s.execute(r, lim)
-	return n, nil
-}
-
-// execute executes one request and appends its reply.
-func (s *fakeSession) execute(r *wire.Request, lim *wire.Limits) {
-	s.server.mu.Lock()
-	defer s.server.mu.Unlock()
-	start := len(s.out)
+	start := len(out)
 	reply := wire.Response{ID: r.ID}
 	// Receipts and timings contain arbitrary fixed values, which the tests expect.
 	if r.Flags&wire.FlagReceipt != 0 {
@@ -309,7 +105,7 @@ func (s *fakeSession) execute(r *wire.Request, lim *wire.Limits) {
 		reply.ApplyNs = 2
 		reply.SyncNs = 3
 	}
-	body, err := s.dispatch(r, &reply, lim)
+	body, err := s.dispatch(r, &reply, &fakeLimits)
 	if err != nil {
 		reply.Status = wire.StatusOf(err)
 		body = []byte(err.Error())
@@ -317,39 +113,39 @@ func (s *fakeSession) execute(r *wire.Request, lim *wire.Limits) {
 	if reply.Version != 0 {
 		reply.Flags |= wire.ReplyVersion
 	}
-	s.out = reply.AppendHeader(s.out)
-	s.out = append(s.out, body...)
-	wire.FinishFrame(s.out, start)
+	out = reply.AppendHeader(out)
+	out = append(out, body...)
+	wire.FinishFrame(out, start)
+	return out
 }
 
-func (s *fakeSession) dispatch(r *wire.Request, reply *wire.Response, lim *wire.Limits) (body []byte, err error) {
-	f := s.server
+func (s *fakeServer) dispatch(r *wire.Request, reply *wire.Response, lim *wire.Limits) (body []byte, err error) {
 	switch r.Op {
 	case wire.OpPing:
 		return r.Body, nil
 	case wire.OpCount:
-		return wire.AppendInt(nil, int64(len(f.entries))), nil
+		return wire.AppendInt(nil, int64(len(s.entries))), nil
 	case wire.OpStats:
-		return []byte(`{"keys":` + strconv.Itoa(len(f.entries)) + `}`), nil
+		return []byte(`{"keys":` + strconv.Itoa(len(s.entries)) + `}`), nil
 	case wire.OpTopology:
-		t := wire.Topology{Epoch: 1, ClusterID: "c", Nodes: []wire.TopologyNode{{ID: "n", Address: f.address()}},
+		t := wire.Topology{Epoch: 1, ClusterID: "c", Nodes: []wire.TopologyNode{{ID: "n", Address: s.address()}},
 			Partitions: []wire.TopologyPartition{{Leader: 0, Replicas: []uint16{0}}, {Leader: wire.NoLeader}}}
 		return t.Append(nil), nil
 	case wire.OpSnapshot:
 		return nil, nil
 	case wire.OpFlush:
-		clear(f.entries)
+		clear(s.entries)
 		return nil, nil
 	case wire.OpScan:
-		return f.scan(r, lim)
+		return s.scan(r, lim)
 	case wire.OpGetBatch:
-		return f.getBatch(r.Body, lim)
+		return s.getBatch(r.Body, lim)
 	case wire.OpWriteBatch:
-		return f.writeBatch(r.Body, lim)
+		return s.writeBatch(r.Body, lim)
 	case wire.OpGet:
-		return f.get(r, reply)
+		return s.get(r, reply)
 	}
-	reply.Status, reply.Version, body, err = f.write(r.Op, r.OpFlags, r.Body, lim)
+	reply.Status, reply.Version, body, err = s.write(r.Op, r.OpFlags, r.Body, lim)
 	return body, err
 }
 

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	. "github.com/prakashpandey/vegadb/client"
 	"io"
 	"net"
 	"sync"
@@ -14,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -27,14 +27,14 @@ import (
 // optional last argument adjusts the client's options. The tests inject faults in these ways:
 //
 //   - s.setIntercept installs a hook that sees each request first. The hook can append bytes to the
-//     reply buffer fs.out or close the socket fs.nc, and returns true to skip the request.
+//     reply buffer fs.Out or close the connection fs, and returns true to skip the request.
 //   - withholdReplies(s, op) makes the server accept requests for op without replying.
-//   - s.hello replaces the server's handshake reply, and s.dropConnections closes all connections.
+//   - s.Hello replaces the server's handshake reply, and s.DropConnections closes all connections.
 
 // wantConnections checks how many connections the server has accepted so far.
 func wantConnections(t *testing.T, s *fakeServer, want int64) {
 	t.Helper()
-	if got := s.accepted.Load(); got != want {
+	if got := s.Accepted.Load(); got != want {
 		t.Errorf("the server accepted %d connections, want %d", got, want)
 	}
 }
@@ -51,7 +51,7 @@ func TestConnection_LossRetriesAReadAndLeavesAWriteUnknown(t *testing.T) {
 					return false
 				}
 				first = false
-				fs.nc.Close()
+				fs.Close()
 				return true
 			})
 		}
@@ -93,7 +93,7 @@ func TestConnection_UnsentWriteIsRetried(t *testing.T) {
 		})
 		synctest.Wait()
 		s.clearIntercept()
-		s.dropConnections()
+		s.DropConnections()
 		wg.Wait()
 		if n, err := c.Increment(context.Background(), "waiting", 0); n != 1 || err != nil {
 			t.Errorf("the counter is %d (error: %v), want 1", n, err)
@@ -115,14 +115,14 @@ func TestConnection_UnreachableServerIsDialedWithBackoff(t *testing.T) {
 				if down {
 					return nil, errors.New("no route")
 				}
-				return s.dialPipe(ctx, network, address)
+				return s.DialPipe(ctx, network, address)
 			}
 		})
 		must(t, c.Ping(context.Background()))
 		mu.Lock()
 		down = true
 		mu.Unlock()
-		s.dropConnections()
+		s.DropConnections()
 		synctest.Wait()
 		began := time.Now()
 		_, err := c.Put(context.Background(), "k", nil)
@@ -150,16 +150,16 @@ func TestConnection_UnreachableServerIsDialedWithBackoff(t *testing.T) {
 		_, err = c.Put(context.Background(), "k", nil) // waits for the connection
 		must(t, err)
 		must(t, c.Close())
-		s.stop()
+		s.Stop()
 	})
 }
 
 func TestConnection_RejectedLoginOnReconnectFailsImmediately(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-		s.hello = func(wire.ClientHello) wire.ServerHello {
+		s.Hello = func(wire.ClientHello) wire.ServerHello {
 			return wire.ServerHello{Status: wire.Unauthenticated, Message: "user was removed"}
 		}
-		s.dropConnections()
+		s.DropConnections()
 		synctest.Wait()
 		time.Sleep(time.Second)
 		began := time.Now()
@@ -196,10 +196,10 @@ func TestConnection_IsClosedOnGarbageFromTheServer(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 				s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
-					if s.accepted.Load() > 1 {
+					if s.Accepted.Load() > 1 {
 						return false
 					}
-					fs.out = append(fs.out, garbage...)
+					fs.Out = append(fs.Out, garbage...)
 					return true
 				})
 				_, err := c.Get(context.Background(), "k")
@@ -216,7 +216,7 @@ func TestConnection_MalformedReplyToAWriteIsAnUnknownOutcome(t *testing.T) {
 			reply := wire.Response{ID: r.ID}
 			b := reply.Append(nil)
 			b[5] = 0xFF // unknown flags
-			fs.out = append(fs.out, b...)
+			fs.Out = append(fs.Out, b...)
 			return true
 		})
 		_, err := c.Put(context.Background(), "k", nil)
@@ -231,7 +231,7 @@ func TestConnection_MalformedBodyFailsOnlyItsOwnCall(t *testing.T) {
 				return false
 			}
 			// The frame is valid, but three bytes are not a valid body for any of the calls below.
-			fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, []byte{1, 2, 3})
+			fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 0, []byte{1, 2, 3})
 			return true
 		})
 		ctx := context.Background()
@@ -256,7 +256,7 @@ func TestConnection_UnknownFrameKindIsIgnored(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 			unknown := wire.Response{Kind: 7, Body: []byte("something new")}
-			fs.out = unknown.Append(fs.out)
+			fs.Out = unknown.Append(fs.Out)
 			return false
 		})
 		_, err := c.Put(context.Background(), "k", nil)
@@ -343,7 +343,7 @@ func TestClose_AbortsPendingCalls(t *testing.T) {
 		}
 		_, err := c.Get(context.Background(), "k")
 		wantErr(t, err, ErrClosed)
-		s.stop()
+		s.Stop()
 	})
 }
 
@@ -351,7 +351,7 @@ func TestClose_AbortsCallsThatWaitForAConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newPipeServer(t)
 		c := open(t, s)
-		s.stop()
+		s.Stop()
 		result := make(chan error)
 		go func() { _, err := c.Put(context.Background(), "k", nil); result <- err }()
 		synctest.Wait()
@@ -372,11 +372,11 @@ func TestClose_AbortsAStalledHandshake(t *testing.T) {
 					stalled = append(stalled, serverEnd)
 					return clientEnd, nil
 				}
-				return s.dialPipe(ctx, network, address)
+				return s.DialPipe(ctx, network, address)
 			}
 		})
 		stall = true
-		s.dropConnections()
+		s.DropConnections()
 		time.Sleep(time.Second)
 		began := time.Now()
 		must(t, c.Close())
@@ -386,7 +386,7 @@ func TestClose_AbortsAStalledHandshake(t *testing.T) {
 		if len(stalled) == 0 {
 			t.Error("the client did not reconnect, so no handshake stalled")
 		}
-		s.stop()
+		s.Stop()
 	})
 }
 
@@ -399,7 +399,7 @@ func TestConnection_ReconnectsAfterAServerRestart(t *testing.T) {
 		if err != nil && !errors.Is(err, ErrUnknownOutcome) {
 			t.Fatal(err)
 		}
-		s.stop()
+		s.Stop()
 		got := make(chan error)
 		go func() { _, err := c.Get(ctx, "k"); got <- err }()
 		s.restart()
@@ -413,10 +413,10 @@ func TestConnection_ServerWithANewClusterIDIsAccepted(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		_, err := c.Put(context.Background(), "k", nil)
 		must(t, err)
-		s.hello = func(wire.ClientHello) wire.ServerHello {
+		s.Hello = func(wire.ClientHello) wire.ServerHello {
 			return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "new"}
 		}
-		s.dropConnections()
+		s.DropConnections()
 		synctest.Wait()
 		_, err = c.Get(context.Background(), "k")
 		must(t, err)
@@ -429,9 +429,9 @@ func TestConnection_SecondAddressTakesOver(t *testing.T) {
 	c := open(t, first, func(o *Options) { o.Addresses = append(o.Addresses, second.address()) })
 	ctx := context.Background()
 	must(t, c.Ping(ctx))
-	first.stop()
+	first.Stop()
 	must(t, c.Ping(ctx))
-	if second.requests.Load() == 0 {
+	if second.Requests.Load() == 0 {
 		t.Fatal("the second server received no requests, want it to take over")
 	}
 }

@@ -3,7 +3,6 @@ package nodeclient_test
 import (
 	"bytes"
 	"context"
-	. "github.com/prakashpandey/vegadb/client"
 	"reflect"
 	"runtime"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/nodeclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -97,7 +97,7 @@ func TestForward_ReportsAnUnknownOutcome(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		must(t, c.Ping(t.Context()))
 		s.setIntercept(func(fs *fakeSession, _ *wire.Request) bool {
-			fs.nc.Close()
+			fs.Close()
 			return true
 		})
 		var reply wire.Response
@@ -110,7 +110,7 @@ func TestOffer_MatchesTheServersHandshake(t *testing.T) {
 	s := newFakeServer(t)
 	// The server's clock is an hour behind, so that it cannot be confused with the client's clock.
 	now := uint64(time.Now().Add(-time.Hour).UnixMilli())
-	s.hello = func(h wire.ClientHello) wire.ServerHello {
+	s.Hello = func(h wire.ClientHello) wire.ServerHello {
 		l := wire.DefaultLimits()
 		l.MaxValue = 12345
 		return wire.ServerHello{Version: h.Negotiate(), Limits: l, ClusterID: "c", Features: h.Features & wire.FeatureSessions, TimeMs: now}
@@ -134,10 +134,10 @@ func TestForwardToAll_RetriesTheInventoryOfARestartedNode(t *testing.T) {
 			case r.Op != wire.OpHistory:
 				return false
 			case node == 2 && !restarted.Swap(true): // a client notices a power failure only when it sends
-				fc.nodes[node].dropConnections()
+				fc.nodes[node].DropConnections()
 			default:
 				// Each node replies with its own number.
-				fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, []byte{byte(node)})
+				fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 0, []byte{byte(node)})
 			}
 			return true
 		}, nil)
@@ -177,7 +177,7 @@ func TestForward_AllocatesOnlyWhatWasReserved(t *testing.T) {
 		value := bytes.Repeat([]byte("value"), 1<<20)
 		encoded := make([]byte, 0, len(value)+slack)
 		s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
-			fs.nc.Write(wire.AppendReply(encoded, r.ID, wire.OK, 7, value))
+			fs.Write(wire.AppendReply(encoded, r.ID, wire.OK, 7, value))
 			return true
 		})
 		for _, want := range [][]byte{nil, value, nil, value} {

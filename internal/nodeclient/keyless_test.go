@@ -18,7 +18,7 @@ import (
 // clusterBubble(t, nodes, partitions, f) runs f on a simulated clock, against a fake cluster fc.
 // Partition p is initially led by node p modulo the number of nodes, fc.keyIn(p) is a key in that
 // partition, and fc.rejections counts the redirects so far. The second function passed to
-// fc.setHooks runs after a request has been executed and before its reply, fs.out, is sent.
+// fc.setHooks runs after a request has been executed and before its reply, fs.Out, is sent.
 
 // evalWith runs an EVAL that declares the given number of keys and whose only other argument is
 // last. The fake cluster treats last as the key that the script accesses.
@@ -75,7 +75,7 @@ func TestEval_WithoutKeysKeepsItsSequenceNumberInAFailover(t *testing.T) {
 							node, marked)
 					}
 					if node == 1 && r.Op == wire.OpCommand {
-						fs.out = nil // discard the reply after executing the script
+						fs.Out = nil // discard the reply after executing the script
 						fc.hang(1)
 					}
 				})

@@ -16,7 +16,7 @@ import (
 // clusterBubble(t, nodes, partitions, f) runs f against a fake cluster fc, in which partition p is
 // initially led by node p. fc.split(p, n) moves the upper half of partition p's hash slots to a new
 // partition that node n leads. fc.setHooks installs a function that sees each request first, and
-// that can append its own reply to fs.out and return true to skip the request.
+// that can append its own reply to fs.Out and return true to skip the request.
 //
 // A scan cursor holds the partition number above its low cursorBits bits, so 3 << cursorBits is the
 // start of partition 3.
@@ -35,7 +35,7 @@ func TestSplit_ScansWatchesAndBackupsDiscoverASplit(t *testing.T) {
 	replyTo := func(fc *fakeCluster, op wire.Op, body func(*wire.Request) []byte) {
 		fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			if r.Op == op {
-				fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, body(r))
+				fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 0, body(r))
 			}
 			return r.Op == op
 		}, nil)
@@ -61,7 +61,7 @@ func TestSplit_ScansWatchesAndBackupsDiscoverASplit(t *testing.T) {
 				if r.Op == wire.OpScan {
 					pages++
 					reply := wire.Response{ID: r.ID, Flags: wire.ReplyPartitions, Partitions: 4, Body: wire.BeginScanPage(nil)}
-					fs.out = reply.Append(fs.out)
+					fs.Out = reply.Append(fs.Out)
 				}
 				return r.Op == wire.OpScan
 			}, nil)
@@ -130,7 +130,7 @@ func TestSplit_ProxyContinuesAScanInAnUnknownPartition(t *testing.T) {
 			fc.setHooks(func(node int, fs *fakeSession, r *wire.Request) bool {
 				switch {
 				case r.Op == wire.OpTopology && node != 0:
-					fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, before)
+					fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 0, before)
 				case r.Op == wire.OpScan:
 					page := wire.BeginScanPage(nil)
 					keys := 0
@@ -139,7 +139,7 @@ func TestSplit_ProxyContinuesAScanInAnUnknownPartition(t *testing.T) {
 						keys = 1
 					}
 					wire.FinishScanPage(page, 0, 0, keys)
-					fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, page)
+					fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 0, page)
 				default:
 					return false
 				}
@@ -161,7 +161,7 @@ func TestSplit_ProxyContinuesAScanInAnUnknownPartition(t *testing.T) {
 func TestSplit_TopologyFetchedAfterLoadingIsUsedForRouting(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, _ *Client) {
 		fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
-			fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Loading, 0, "loading")
+			fs.Out = wire.AppendErrorReply(fs.Out, r.ID, wire.Loading, 0, "loading")
 			return true
 		}, nil)
 		// Open the client while every node is loading, so that it starts without a topology.

@@ -3,7 +3,6 @@ package nodeclient_test
 import (
 	"context"
 	"errors"
-	. "github.com/prakashpandey/vegadb/client"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -12,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -42,7 +42,7 @@ func TestOpen_RejectsInvalidOptions(t *testing.T) {
 func TestOpen_ReportsWhyItFailed(t *testing.T) {
 	s := newFakeServer(t)
 	ctx := context.Background()
-	s.hello = func(h wire.ClientHello) wire.ServerHello {
+	s.Hello = func(h wire.ClientHello) wire.ServerHello {
 		if h.Auth != wire.AuthPassword || h.Username != "ann" || h.Password != "right" || h.ClientName != "tests" {
 			return wire.ServerHello{Status: wire.Unauthenticated, Message: "wrong password"}
 		}
@@ -61,15 +61,15 @@ func TestOpen_ReportsWhyItFailed(t *testing.T) {
 
 	// It is a protocol error if the server rejects the client's protocol version, or selects one
 	// that the client does not support (9).
-	s.hello = func(wire.ClientHello) wire.ServerHello { return wire.ServerHello{Status: wire.UnsupportedVersion} }
+	s.Hello = func(wire.ClientHello) wire.ServerHello { return wire.ServerHello{Status: wire.UnsupportedVersion} }
 	_, err = Open(ctx, opts)
 	wantErr(t, err, ErrProtocol)
-	s.hello = func(wire.ClientHello) wire.ServerHello {
+	s.Hello = func(wire.ClientHello) wire.ServerHello {
 		return wire.ServerHello{Version: 9, Limits: wire.DefaultLimits()}
 	}
 	_, err = Open(ctx, opts)
 	wantErr(t, err, ErrProtocol)
-	s.stop()
+	s.Stop()
 	_, err = Open(ctx, opts)
 	wantErr(t, err, ErrUnavailable)
 }
@@ -86,12 +86,12 @@ func TestOpen_FailsWhenItsContextExpires(t *testing.T) {
 
 func TestOpen_UsesTheFirstAddressThatResponds(t *testing.T) {
 	dead := newFakeServer(t)
-	dead.stop()
+	dead.Stop()
 	s := newFakeServer(t)
 	c := open(t, s, func(o *Options) { o.Addresses = []string{dead.address(), s.address()} })
 	must(t, c.Ping(context.Background()))
-	if s.requests.Load() != 1 {
-		t.Fatalf("the second server received %d requests, want 1", s.requests.Load())
+	if s.Requests.Load() != 1 {
+		t.Fatalf("the second server received %d requests, want 1", s.Requests.Load())
 	}
 }
 
@@ -112,7 +112,7 @@ func TestOpen_DoesNotRetryAWrongPassword(t *testing.T) {
 	t.Parallel()
 	s := newFakeServer(t)
 	var logins atomic.Int32
-	s.hello = func(wire.ClientHello) wire.ServerHello {
+	s.Hello = func(wire.ClientHello) wire.ServerHello {
 		logins.Add(1)
 		return wire.ServerHello{Status: wire.Unauthenticated}
 	}
@@ -129,18 +129,18 @@ func TestOpen_DoesNotRetryAWrongPassword(t *testing.T) {
 func TestOpen_RejectsAServerFromAnotherCluster(t *testing.T) {
 	first := newFakeServer(t)
 	second := newFakeServer(t)
-	second.hello = func(wire.ClientHello) wire.ServerHello {
+	second.Hello = func(wire.ClientHello) wire.ServerHello {
 		return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "another"}
 	}
 	c := open(t, first, func(o *Options) {
 		o.Addresses = append(o.Addresses, second.address())
 		o.Timeout = 200 * time.Millisecond
 	})
-	first.stop()
+	first.Stop()
 	// The only reachable server now has a different cluster ID, so the client must not use it.
-	if err := c.Ping(context.Background()); err == nil || second.requests.Load() != 0 {
+	if err := c.Ping(context.Background()); err == nil || second.Requests.Load() != 0 {
 		t.Fatalf("Ping() = %v, and the other cluster received %d requests, want an error and no requests",
-			err, second.requests.Load())
+			err, second.Requests.Load())
 	}
 }
 
@@ -169,7 +169,7 @@ func TestClusterReplaced_NeedsAMajorityOrAllSeeds(t *testing.T) {
 			for i, state := range test.nodes {
 				if unicode.IsLetter(state) {
 					synctest.Wait()
-					fc.nodes[i].hello = func(wire.ClientHello) wire.ServerHello {
+					fc.nodes[i].Hello = func(wire.ClientHello) wire.ServerHello {
 						return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(),
 							ClusterID: string(state), NodeID: fakeAddress(i)}
 					}
@@ -192,7 +192,7 @@ func TestOpen_SkipsANodeThatIsLoading(t *testing.T) {
 		fc.lead(1, 0)
 		fc.setHooks(func(node int, fs *fakeSession, r *wire.Request) bool {
 			if node == 0 {
-				fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Loading, 0, "loading")
+				fs.Out = wire.AppendErrorReply(fs.Out, r.ID, wire.Loading, 0, "loading")
 			}
 			return node == 0
 		}, nil)
@@ -211,8 +211,8 @@ func TestOpen_WithoutATimeoutWaitsForANodeThatIsLoading(t *testing.T) {
 	clusterBubble(t, 1, 1, func(t *testing.T, fc *fakeCluster, _ *Client) {
 		readyAt := time.Now().Add(time.Minute)
 		server := fc.nodes[0]
-		accept := server.hello
-		server.hello = func(h wire.ClientHello) wire.ServerHello {
+		accept := server.Hello
+		server.Hello = func(h wire.ClientHello) wire.ServerHello {
 			reply := accept(h)
 			if time.Now().Before(readyAt) {
 				reply.Status = wire.Loading

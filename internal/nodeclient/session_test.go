@@ -26,7 +26,7 @@ import (
 //
 // clusterBubble(t, nodes, partitions, f) runs f in virtual time against a fake cluster.
 // fc.setHooks(before, after) intercepts each request. If before returns true, the request is not
-// executed. A hook loses a reply by clearing fs.out and closing the connection.
+// executed. A hook loses a reply by clearing fs.Out and closing the connection.
 
 // loseReplies makes the cluster execute the next n requests for op and then close the connection
 // instead of replying.
@@ -35,8 +35,8 @@ func loseReplies(fc *fakeCluster, op wire.Op, n int32) {
 	left.Store(n)
 	fc.setHooks(nil, func(_ int, fs *fakeSession, r *wire.Request) {
 		if r.Op == op && left.Add(-1) >= 0 {
-			fs.out = nil
-			fs.nc.Close()
+			fs.Out = nil
+			fs.Close()
 		}
 	})
 }
@@ -89,11 +89,11 @@ func TestSession_WriteWhoseReplyWasLostInAFailoverTakesEffectOnce(t *testing.T) 
 			// Node 1 executes the increment and goes down before it replies. The new leader must
 			// return the stored result.
 			if r.Op == wire.OpIncrement && node == 1 {
-				fs.out = nil
+				fs.Out = nil
 				fc.mu.Lock()
 				fc.down[1] = true
 				fc.mu.Unlock()
-				fs.nc.Close()
+				fs.Close()
 			}
 		})
 		result := make(chan int64)
@@ -117,11 +117,11 @@ func TestSession_LostWriteIsUnknownAtTheDeadline(t *testing.T) {
 		fc.kill(2)
 		fc.setHooks(nil, func(node int, fs *fakeSession, r *wire.Request) {
 			if r.Op == wire.OpIncrement {
-				fs.out = nil
+				fs.Out = nil
 				fc.mu.Lock()
 				fc.down[1] = true
 				fc.mu.Unlock()
-				fs.nc.Close()
+				fs.Close()
 			}
 		})
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -142,15 +142,15 @@ func TestSession_RejectionAfterALostReplyLeavesTheOutcomeUnknown(t *testing.T) {
 			lost := false
 			fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 				if r.Op == wire.OpIncrement && lost {
-					fs.out = wire.AppendErrorReply(fs.out, r.ID, status, 0, "refused")
+					fs.Out = wire.AppendErrorReply(fs.Out, r.ID, status, 0, "refused")
 					return true
 				}
 				return false
 			}, func(_ int, fs *fakeSession, r *wire.Request) {
 				if r.Op == wire.OpIncrement {
 					lost = true
-					fs.out = nil
-					fs.nc.Close()
+					fs.Out = nil
+					fs.Close()
 				}
 			})
 			_, err := c.Increment(context.Background(), fc.keyIn(1), 1)
@@ -177,10 +177,10 @@ func TestDo_UnstoredErrorAfterALostReplyIsUnknown(t *testing.T) {
 				return false
 			case lose:
 				lose = false
-				fs.nc.Close()
+				fs.Close()
 			default:
 				reply := wire.Response{ID: r.ID, Flags: flags, Body: []byte("-ERR Function not found\r\n")}
-				fs.out = reply.Append(fs.out)
+				fs.Out = reply.Append(fs.Out)
 			}
 			return true
 		}, nil)
@@ -218,7 +218,7 @@ func TestSession_ARetryWithoutReplyBudgetAcknowledgesAllEarlierWrites(t *testing
 					"all earlier ones acknowledged, and time to spare",
 					attempts, time.Since(began), r.Sequence, r.Acknowledged)
 			}
-			fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Busy, 0, "no room")
+			fs.Out = wire.AppendErrorReply(fs.Out, r.ID, wire.Busy, 0, "no room")
 			return true
 		}, nil)
 		ctx, cancel := context.WithTimeout(context.Background(), timeout)
@@ -239,9 +239,9 @@ func TestSession_ARejectedWriteOutlastsTheTimeoutWhileOthersReceiveBulkyReplies(
 			fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 				switch {
 				case r.Op == wire.OpDelete:
-					fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 1, make([]byte, 300<<10))
+					fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 1, make([]byte, 300<<10))
 				case r.Op == wire.OpIncrement && time.Since(began) < busyFor:
-					fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Busy, 0, "no room")
+					fs.Out = wire.AppendErrorReply(fs.Out, r.ID, wire.Busy, 0, "no room")
 				default:
 					return false
 				}
@@ -276,7 +276,7 @@ func TestSession_UnknownOutcomeFromTheServerIsRetried(t *testing.T) {
 		fc.setHooks(nil, func(_ int, fs *fakeSession, r *wire.Request) {
 			if r.Op == wire.OpIncrement && injected < 2 { // executed, but leadership was lost
 				injected++
-				fs.out = wire.AppendErrorReply(nil, r.ID, wire.UnknownOutcome, 0, "leadership was lost")
+				fs.Out = wire.AppendErrorReply(nil, r.ID, wire.UnknownOutcome, 0, "leadership was lost")
 			}
 		})
 		if n, err := c.Increment(context.Background(), "k", 1); n != 1 || err != nil {
@@ -302,7 +302,7 @@ func TestSession_ExpiredSessionIsReplacedWhenNothingWasExecuted(t *testing.T) {
 			}
 			sessions[r.Session] = true
 			if len(sessions) == 1 {
-				fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.SessionExpired, 0, "too old")
+				fs.Out = wire.AppendErrorReply(fs.Out, r.ID, wire.SessionExpired, 0, "too old")
 				return true
 			}
 			return false
@@ -323,7 +323,7 @@ func TestSession_ServerThatExpiresEverySessionGetsPlainWrites(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			if r.Flags&wire.FlagSession != 0 {
-				fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.SessionExpired, 0, "too old")
+				fs.Out = wire.AppendErrorReply(fs.Out, r.ID, wire.SessionExpired, 0, "too old")
 				return true
 			}
 			return false
@@ -363,11 +363,11 @@ func TestSessions_AreNumberedFromOneAndCarryTheServersTime(t *testing.T) {
 		// Reconnect to a server whose clock is 17 minutes ahead. Session timestamps must follow
 		// that clock rather than the client's.
 		ahead := 17 * time.Minute // offset of the server's clock
-		fc.nodes[0].hello = func(h wire.ClientHello) wire.ServerHello {
+		fc.nodes[0].Hello = func(h wire.ClientHello) wire.ServerHello {
 			return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", NodeID: "id-0", Features: h.Features,
 				TimeMs: uint64(time.Now().Add(ahead).UnixMilli())}
 		}
-		fc.nodes[0].dropConnections()
+		fc.nodes[0].DropConnections()
 		time.Sleep(time.Minute)
 		seen := recordSessionWrites(fc)
 		for i := range 5 {
@@ -468,7 +468,7 @@ func TestSession_AbandonedWriteIsAcknowledgedOnlyAfterItsReply(t *testing.T) {
 			}
 			id := r.ID
 			// Hold back the reply to the increment, which is write 1, until the test sends it.
-			lateReply <- func() { fs.write(wire.AppendReply(nil, id, wire.OK, 9, wire.AppendInt(nil, 1)), true) }
+			lateReply <- func() { fs.Push(wire.AppendReply(nil, id, wire.OK, 9, wire.AppendInt(nil, 1))) }
 			return true
 		}, nil)
 		ctx, cancel := context.WithCancel(context.Background())
@@ -516,7 +516,7 @@ func TestSession_WriteThatTimedOutIsAcknowledgedWhenItsConnectionIsGone(t *testi
 		}
 		// Once the connection is closed, no reply can arrive, so the write is acknowledged.
 		fc.unhang(1)
-		fc.nodes[1].dropConnections()
+		fc.nodes[1].DropConnections()
 		synctest.Wait()
 		if acked, _ := state(); acked != 1 {
 			t.Errorf("Acked() = %d after the connection was closed, want 1", acked)
@@ -528,10 +528,10 @@ func TestSession_WriteThatTimedOutIsAcknowledgedWhenItsConnectionIsGone(t *testi
 // be retried safely, so its outcome is unknown.
 func TestSession_IsNotUsedIfTheServerDoesNotSupportIt(t *testing.T) {
 	clusterBubble(t, 1, 1, func(t *testing.T, fc *fakeCluster, c *Client) {
-		fc.nodes[0].hello = func(h wire.ClientHello) wire.ServerHello {
+		fc.nodes[0].Hello = func(h wire.ClientHello) wire.ServerHello {
 			return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", NodeID: "id-0"}
 		}
-		fc.nodes[0].dropConnections()
+		fc.nodes[0].DropConnections()
 		synctest.Wait() // let the client notice, since the old connection still uses sessions
 		seen := recordSessionWrites(fc)
 		_, err := c.Put(context.Background(), "k", nil)
@@ -551,11 +551,11 @@ func TestSession_LostWriteIsNotRetriedOnAServerWithoutSessions(t *testing.T) {
 			if r.Op != wire.OpIncrement {
 				return
 			}
-			fs.out = nil
-			fc.nodes[0].hello = func(h wire.ClientHello) wire.ServerHello { // simulate a downgrade
+			fs.Out = nil
+			fc.nodes[0].Hello = func(h wire.ClientHello) wire.ServerHello { // simulate a downgrade
 				return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", NodeID: "id-0"}
 			}
-			fs.nc.Close()
+			fs.Close()
 		})
 		_, err := c.Increment(context.Background(), "k", 1)
 		wantErr(t, err, ErrUnknownOutcome)
@@ -582,14 +582,14 @@ func TestSession_LargeWritesCarryTheSessionToo(t *testing.T) {
 func TestSession_WritesWithSessionsAllocateNothing(t *testing.T) {
 	value := make([]byte, 64)
 	s := newFakeServer(t)
-	s.hello = func(h wire.ClientHello) wire.ServerHello {
+	s.Hello = func(h wire.ClientHello) wire.ServerHello {
 		return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", Features: h.Features & wire.FeatureSessions}
 	}
 	s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 		if r.Flags&wire.FlagSession == 0 {
 			t.Error("the server got a write without a session, want one with a session")
 		}
-		fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 7, nil)
+		fs.Out = wire.AppendReply(fs.Out, r.ID, wire.OK, 7, nil)
 		return true
 	})
 	c := open(t, s)

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	. "github.com/prakashpandey/vegadb/client"
 	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	. "github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -335,7 +335,7 @@ func TestScan_StaysOnOneOfSeveralConnections(t *testing.T) {
 func TestScan_RestartsPartitionWhenItsNodeIsLost(t *testing.T) {
 	for name, disrupt := range map[string]func(fc *fakeCluster, node int){
 		"leader changes":     func(fc *fakeCluster, node int) { fc.lead((node+1)%3, node) },
-		"connection is lost": func(fc *fakeCluster, node int) { fc.nodes[node].dropConnections(); synctest.Wait() },
+		"connection is lost": func(fc *fakeCluster, node int) { fc.nodes[node].DropConnections(); synctest.Wait() },
 		"node dies":          func(fc *fakeCluster, node int) { fc.kill(node); fc.failOver(node) },
 		"node hangs":         func(fc *fakeCluster, node int) { fc.hang(node); fc.failOver(node) },
 		"leader becomes unknown": func(fc *fakeCluster, node int) {
@@ -389,7 +389,7 @@ func TestScan_LimitsItsRestarts(t *testing.T) {
 		for _, err := range c.Scan(ctx, WithPageSize(3)) {
 			// Each page holds three entries, so this is the end of a page.
 			if entries++; entries%3 == 0 {
-				fc.nodes[0].dropConnections()
+				fc.nodes[0].DropConnections()
 				synctest.Wait()
 			}
 			lastErr = err

@@ -3,16 +3,15 @@
 package clientcmd
 
 import (
-	"bufio"
 	"encoding/json"
 	"errors"
-	"io"
 	"net"
 	"sync"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/fakenode"
 )
 
 // fakeAdminServer is a fake server that speaks just enough of the native protocol to handle ADMIN
@@ -20,10 +19,8 @@ import (
 type fakeAdminServer struct {
 	t        testing.TB
 	listener net.Listener
-	wg       sync.WaitGroup
 
 	mu       sync.Mutex
-	conns    map[net.Conn]bool      // guarded by mu
 	status   wire.ClusterStatus     // guarded by mu
 	requests []wire.AdminRequest    // guarded by mu; excludes status requests
 	polls    int                    // guarded by mu; number of status requests
@@ -79,78 +76,30 @@ func newFakeAdminServer(t testing.TB) (*fakeAdminServer, testEnv) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fakeAdminServer{t: t, listener: l, status: threeNodes(), conns: map[net.Conn]bool{}, settings: map[string]string{"replicas": "3"}}
-	f.wg.Go(f.accept)
-	t.Cleanup(f.stop)
+	f := &fakeAdminServer{t: t, listener: l, status: threeNodes(), settings: map[string]string{"replicas": "3"}}
+	s := &fakenode.Server{
+		Hello: func(wire.ClientHello) wire.ServerHello {
+			return wire.ServerHello{Version: wire.Version1, Limits: wire.DefaultLimits(), Epoch: 12, NodeID: nodeA, ClusterID: "c0ffee"}
+		},
+		Handle: func(c *fakenode.Conn, r *wire.Request) {
+			if c.Closed() {
+				return
+			}
+			if reply, lost := f.handle(r); lost {
+				c.Close()
+			} else {
+				c.Out = append(c.Out, reply...)
+			}
+		},
+	}
+	s.Serve(l)
+	t.Cleanup(func() {
+		s.Stop()
+		if n := s.Malformed.Load(); n > 0 {
+			t.Errorf("the fake cluster received %d malformed requests, want none", n)
+		}
+	})
 	return f, testEnv{env: map[string]string{"VEGA_ADDR": l.Addr().String()}}
-}
-
-func (f *fakeAdminServer) stop() {
-	_ = f.listener.Close()
-	f.mu.Lock()
-	for c := range f.conns {
-		_ = c.Close()
-	}
-	f.mu.Unlock()
-	f.wg.Wait()
-}
-
-func (f *fakeAdminServer) accept() {
-	for {
-		c, err := f.listener.Accept()
-		if err != nil {
-			return
-		}
-		f.mu.Lock()
-		f.conns[c] = true
-		f.mu.Unlock()
-		f.wg.Go(func() {
-			defer c.Close()
-			f.serve(c)
-		})
-	}
-}
-
-// serve handles one connection. It discards the client's hello, sends its own, and then replies to
-// length-prefixed request frames one at a time.
-func (f *fakeAdminServer) serve(c net.Conn) {
-	r := bufio.NewReader(c)
-	preamble := make([]byte, wire.HelloPreamble)
-	if _, err := io.ReadFull(r, preamble); err != nil {
-		return
-	}
-	// Bytes 4 and 5 hold the length of the rest of the hello, in little-endian order.
-	length := int(preamble[4]) | int(preamble[5])<<8
-	if _, err := io.ReadFull(r, make([]byte, length)); err != nil {
-		return
-	}
-	hello := wire.ServerHello{Status: wire.OK, Version: wire.Version1, Limits: wire.DefaultLimits(), Epoch: 12, NodeID: nodeA, ClusterID: "c0ffee"}
-	if _, err := c.Write(hello.Append(nil)); err != nil {
-		return
-	}
-	for {
-		head := make([]byte, 4)
-		if _, err := io.ReadFull(r, head); err != nil {
-			return
-		}
-		// The length is little-endian. The high byte is ignored, because test requests are small.
-		frame := make([]byte, int(head[0])|int(head[1])<<8|int(head[2])<<16)
-		if _, err := io.ReadFull(r, frame); err != nil {
-			return
-		}
-		var req wire.Request
-		if err := req.Decode(frame); err != nil {
-			f.t.Errorf("fake cluster: %v", err)
-			return
-		}
-		reply, lost := f.handle(&req)
-		if lost {
-			return
-		}
-		if _, err := c.Write(reply); err != nil {
-			return
-		}
-	}
 }
 
 // handle executes a request and returns the reply frame. If lost is true, the caller must close the

@@ -67,7 +67,7 @@ func hotPath(buf []byte, lim *Limits) int {
 	buf = AppendReply(buf[:0], 1, OK, 42, []byte("hello"))
 	buf = AppendReply(buf, 2, NotFound, 0, nil)
 	buf = AppendErrorReply(buf, 3, Busy, 20, "log queue is full")
-	buf = AppendNotLeader(buf, 5, "10.0.0.1:8342", 7, "go there")
+	buf = appendNotLeader(buf, 5, "10.0.0.1:8342", 7, "go there")
 	start = len(buf)
 	buf = BeginReply(buf, 4, OK, 0)
 	batch := len(buf)

@@ -164,20 +164,6 @@ func AppendErrorReply(dst []byte, id uint32, status Status, retryAfterMs uint32,
 	return r.Append(dst)
 }
 
-// AppendNotLeader appends a reply that redirects the client to the partition's leader. leader is
-// the leader's address, or empty if it is unknown. epoch is the server's topology epoch, and is
-// omitted if it is 0.
-func AppendNotLeader(dst []byte, id uint32, leader string, epoch uint64, text string) []byte {
-	r := Response{ID: id, Status: NotLeader, Epoch: epoch, Leader: []byte(leader), Body: []byte(text)}
-	if epoch != 0 {
-		r.Flags |= ReplyEpoch
-	}
-	if leader != "" {
-		r.Flags |= ReplyLeader
-	}
-	return r.Append(dst)
-}
-
 // AppendTopologyPush appends a complete KindTopology frame to dst.
 func AppendTopologyPush(dst []byte, t *Topology) []byte {
 	start := len(dst)

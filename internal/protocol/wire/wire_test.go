@@ -410,7 +410,7 @@ func TestNotLeader_CarriesTheLeaderAndEpoch(t *testing.T) {
 		flags  ReplyFlags
 		// An empty leader or a zero epoch is omitted from the reply, along with its flag.
 	}{{"h:1", 7, ReplyLeader | ReplyEpoch}, {"h:1", 0, ReplyLeader}, {"", 7, ReplyEpoch}, {"", 0, 0}} {
-		encoded := AppendNotLeader(nil, 9, c.leader, c.epoch, "text")
+		encoded := appendNotLeader(nil, 9, c.leader, c.epoch, "text")
 		frame, n, _ := ParseFrame(encoded, 1<<20)
 		var r Response
 		if err := r.Decode(frame); err != nil || n != len(encoded) {
@@ -420,7 +420,7 @@ func TestNotLeader_CarriesTheLeaderAndEpoch(t *testing.T) {
 			t.Errorf("the decoded reply is %+v, want NOT_LEADER with %+v", r, c)
 		}
 	}
-	long := AppendNotLeader(nil, 9, strings.Repeat("x", 5000), 0, "")
+	long := appendNotLeader(nil, 9, strings.Repeat("x", 5000), 0, "")
 	var r Response
 	if frame, _, _ := ParseFrame(long, 1<<20); r.Decode(frame) != nil || len(r.Leader) != maxHelloString {
 		t.Errorf("decoded leader address has %d bytes, want it truncated to %d", len(r.Leader), maxHelloString)
@@ -557,4 +557,18 @@ func TestTopology_StandbyFlagRoundTripsWithAndWithoutFirstSlots(t *testing.T) {
 			t.Errorf("Decode = %+v, %v, want %+v", got, err, want)
 		}
 	}
+}
+
+// appendNotLeader appends a reply that redirects the client to the partition's leader. leader is
+// the leader's address, or empty if it is unknown. epoch is the server's topology epoch, and is
+// omitted if it is 0.
+func appendNotLeader(dst []byte, id uint32, leader string, epoch uint64, text string) []byte {
+	r := Response{ID: id, Status: NotLeader, Epoch: epoch, Leader: []byte(leader), Body: []byte(text)}
+	if epoch != 0 {
+		r.Flags |= ReplyEpoch
+	}
+	if leader != "" {
+		r.Flags |= ReplyLeader
+	}
+	return r.Append(dst)
 }
