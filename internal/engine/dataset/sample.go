@@ -21,7 +21,7 @@ import (
 // request reports its span, the range from the lowest to the highest slot of its keys. For example,
 // a script that uses slots 100 and 900 counts against any cut between those slots.
 //
-// A connection calls Record for each read or direct write that Dataset.HotKeys does not skip. A
+// A connection calls Record for each read or direct write for which Skips returns false. A
 // job's keys are known only as it runs, so it calls Begin, then Use for each key, and then End, and
 // it offers each of its commands to Dataset.ChooseAccess. The zero value is ready to use.
 type Sample struct {
@@ -29,6 +29,12 @@ type Sample struct {
 	chosen  bool                // the current request is being sampled
 	span    crosspartition.Span // slots of the current request's keys
 	ordered bool                // the request must stay in order with others; see KeepOrder
+}
+
+// Skips calls hot.Skips. The compiler would not inline that method into a package that imports
+// keysample only indirectly.
+func (s *Sample) Skips(hot *keysample.Sampler, commands int) bool {
+	return hot.Skips(&s.Countdown, commands)
 }
 
 // Record samples a read or a direct write that has been accepted for partition p, which may be nil.
