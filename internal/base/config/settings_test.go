@@ -17,9 +17,8 @@ func TestSettings_DefaultsAreValid(t *testing.T) {
 // The exported fields of Server and the rows of the table must correspond one to one, so that every
 // field can be set by a flag and every flag has an effect.
 func TestSettings_EachFieldHasExactlyOneSetting(t *testing.T) {
-	// setBy maps each field to the setting that sets it. One field has no setting, because it
-	// comes from redis.conf.
-	setBy := map[string]string{"InlineUsers": "the lines of a redis.conf"}
+	// setBy maps each field to the setting that sets it. Two fields have other sources.
+	setBy := map[string]string{"InlineUsers": "the lines of a redis.conf", "CredentialsDir": "systemd"}
 	for _, s := range Settings() {
 		c := Default()
 		if err := s.Set(&c, s.Example); err != nil {

@@ -305,12 +305,12 @@ func TestSurvey_FailsIfSomethingIsMissing(t *testing.T) {
 func TestDump_RecordsTheOriginOfAnRDBFile(t *testing.T) {
 	w := serve(t)
 	for _, flag := range []string{"--live=false", "--live"} {
-		r, err := rdb.NewReader(strings.NewReader(w.run(t, "dump", "-", "--format", "rdb", flag).out))
+		r, err := rdb.NewReader(strings.NewReader(w.run(t, "dump", "-", "--format", "rdb", flag).out), rdb.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r.Next(); r.Origin.Cluster == "" || r.Origin.UnixMs == 0 {
-			t.Errorf("dump %s has the origin %+v, want the cluster and the time", flag, r.Origin)
+		if r.Next(); r.Header().Origin.Cluster == "" || r.Header().Origin.UnixMs == 0 {
+			t.Errorf("dump %s has the origin %+v, want the cluster and the time", flag, r.Header().Origin)
 		}
 	}
 }
