@@ -187,7 +187,7 @@ go() {
 	"build -o vega-server ./cmd/server/main.go") ln -sf "$SERVER" vega-server ;;
 	"build -o vega-client ./cmd/client/main.go") ln -sf .client vega-client ;;
 	"run ./cmd/server") exec "$SERVER" ;;
-	"test ./...") ;;
+	"test -vet=off ./...") ;;
 	*) echo "the test does not know: go $*"; return 1 ;;
 	esac
 }

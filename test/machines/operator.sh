@@ -29,6 +29,7 @@ vega-client acl users | grep loaded
 ssh db1 'sed -i /loaded/d /etc/vegadb/users.acl && systemctl reload vega-server'
 while vega-client acl users | grep loaded; do sleep 1; done
 scp certs/ca.crt db1:
+# shellcheck disable=SC2029 # the network is known only here
 ssh db1 "VEGA_ADDR=$net.1:8342 VEGA_TLS_CA=ca.crt VEGA_USER=node-operator VEGA_PASSWORD_FILE=/var/lib/vegadb/OPERATOR vega-client ping"
 
 # Set up nightly backups.
