@@ -189,7 +189,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ or $labels.server $labels.job }}: A node cannot apply its users file or requirepass, or has not learned the current users yet."
-          description: "The previous users remain in effect, but a node that has just started rejects logins. Correct the file and reload it. If the node waits for a majority, resolve the other findings."
+          description: "What was not applied stays as it was. A node rejects logins until it has learned the users. Correct the file and reload it. If the node waits for a majority, resolve the other findings."
           runbook: docs/runbook.md#users-rejected
       - alert: VegaDBUndoUnusable
         expr: max by (job, server) (vegadb_health{check="undo-unusable"}) > 0

@@ -58,9 +58,9 @@ func (m *model) saveExpired(part *partition, k int) {
 
 // restoreExpired undoes the expiry of key k if saveExpired saved the value that batch copied. It has
 // no effect without a shortcut.
-func (part *partition) restoreExpired(batch *jobBatch, k int) {
-	if part.data[k].version == 0 && part.expired[k] == batch.copies[k] {
-		part.data[k] = part.expired[k]
+func (p *partition) restoreExpired(batch *jobBatch, k int) {
+	if p.data[k].version == 0 && p.expired[k] == batch.copies[k] {
+		p.data[k] = p.expired[k]
 	}
 }
 

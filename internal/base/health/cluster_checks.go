@@ -189,7 +189,7 @@ var clusterChecks = []Check{
 		Code: UsersRejected, Severity: Error, Scope: OnCluster, Verdict: Degraded,
 		Delay: settleTime, AlertAfter: 5 * time.Minute,
 		Condition: "A node cannot apply its users file or requirepass, or has not learned the current users yet.",
-		Effect:    "The previous users remain in effect, but a node that has just started rejects logins.",
+		Effect:    "What was not applied stays as it was. A node rejects logins until it has learned the users.",
 		Remedy:    "Correct the file and reload it. If the node waits for a majority, resolve the other findings.",
 	},
 	{

@@ -88,7 +88,7 @@ func UntilSecondSignal(signals <-chan os.Signal, step func(context.Context) erro
 // Reload handles SIGHUP by calling reload and logging the result.
 func Reload(logger *slog.Logger, reload func() error) {
 	if err := reload(); err != nil {
-		logger.Error("reload failed; the previous contents of the affected files remain in effect",
+		logger.Error("reload failed; the files were not applied, or only in part",
 			"error", OneLine(err.Error()))
 		return
 	}

@@ -389,12 +389,20 @@ func TestDumpFile_RestoredFileIsNeitherIgnoredNorOverwritten(t *testing.T) {
 		olderExport = download(t, addr)
 		send(t, addr, "SET k newer")
 		send(t, addr, "SAVE")
+		return ""
+	})
+	// Release 0.6.0 saves no origin. Its newest save is accepted, as after a rollback and another upgrade.
+	withoutOrigin := func(save string) string { return strings.Replace(save, "vegadb-origin", "vegadb-unused", 1) }
+	v.write("dump.rdb", withoutOrigin(v.read("dump.rdb")), 0)
+	v.run(noSchedule, func(addr string) string {
+		send(t, addr, "SAVE")
 		newerExport = download(t, addr)
 		return ""
 	})
 	other.expect("--dir DIR", "SET k other", "exit 0")
 	for _, test := range []struct{ file, reason string }{
 		{olderSave, "is older than VegaDB's last save"},
+		{withoutOrigin(olderSave), "is older than VegaDB's last save"},
 		{olderExport, "is older than VegaDB's last save"},
 		{snapshot("old", library), "is older than VegaDB's last save"}, // the imported file
 		{other.read("dump.rdb"), "was exported from other data"},

@@ -91,7 +91,10 @@ func (f *File) refresh(s *save, writes Writes) (time.Time, error) {
 		if err := f.keepOriginal(s.ctx); err != nil {
 			return err
 		}
-		next := LastSave{rdb.Origin{Cluster: f.Cluster, UnixMs: time.Now().UnixMilli()}, writes.Entries}
+		next := LastSave{
+			Origin: rdb.Origin{Cluster: f.Cluster, UnixMs: time.Now().UnixMilli()},
+			Node:   f.ID, Entries: writes.Entries,
+		}
 		// If the clock has been set back, or a power failure has undone some writes, the new file
 		// looks older than the record. Lower the record first, so that a crash cannot leave it so.
 		if last := f.last; last != nil && (next.UnixMs < last.UnixMs || next.Entries < last.Entries) {

@@ -145,7 +145,7 @@ func New(o Options, n Node) *File {
 			"exists; change your backup jobs to use vega-client backup", "file", f.Path)
 	}
 	if f.NewDataDir && !f.Clustered {
-		_ = f.record(LastSave{Origin: rdb.Origin{Cluster: f.Cluster}}) // the first save tries again
+		_ = f.record(LastSave{Origin: rdb.Origin{Cluster: f.Cluster}, Node: f.ID}) // the first save tries again
 	}
 	if o.OnCreate != nil {
 		o.OnCreate(f)

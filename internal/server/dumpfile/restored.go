@@ -16,6 +16,7 @@ import (
 // replaced, so a crash can leave a file that is newer than the record, but never an older one.
 type LastSave struct {
 	rdb.Origin        // UnixMs is zero before the first save
+	Node       string // the node's ID
 	Entries    uint64 // see Writes
 }
 
@@ -55,6 +56,13 @@ func Verify(path string, imported []string, last *LastSave) error {
 	if last != nil && h.Cluster == last.Cluster {
 		// The position reveals an older save even if the clock has been set back.
 		if h.UnixMs < last.UnixMs || (h.node != "" && h.entries < last.Entries) {
+			return errOlder
+		}
+		return nil
+	}
+	// Release 0.6.0 records only the position, for example if it has run here after a rollback.
+	if last != nil && h.node != "" && h.node == last.Node {
+		if h.entries < last.Entries {
 			return errOlder
 		}
 		return nil
