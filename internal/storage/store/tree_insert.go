@@ -9,11 +9,13 @@ import "github.com/prakashpandey/vegadb/internal/base/prefetch"
 
 // own makes all nodes on a path safe to modify, by copying the shared ones from the root down.
 func (t *tree) own(p *path) {
-	shared := t.nodes.shared(p.leaf)
+	// The path must be checked from the root down too. Another tree that copies a shared node retains
+	// its children before it drops the node, so a check from the bottom up could find neither shared.
+	shared := false
 	for _, s := range p.inner[:p.depth] {
 		shared = shared || t.nodes.shared(s.ref)
 	}
-	if !shared && t.log == nil {
+	if !shared && !t.nodes.shared(p.leaf) && t.log == nil {
 		return
 	}
 	t.ownInner(p)
