@@ -19,7 +19,7 @@
 // feature that it covers still needs a quick test, at a lower level or with fewer nodes.
 //
 // A test that runs the simulator uses the constraint `simulator || long`, because it must first
-// recompile the standard library and the server. Continuous integration runs these tests too.
+// recompile the standard library and the server. "make check" runs these tests.
 //
 // A test that waits for an election or a timeout should use a simulated clock (see package bubble).
 // If it needs real sockets or processes instead, it should call t.Parallel, and its package's
