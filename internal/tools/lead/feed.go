@@ -28,7 +28,8 @@ import (
 // the snapshot, so that no change is missed.
 
 // feed sends the replica a snapshot and then streams changes to it, until an error occurs, ctx is
-// done or Options.Stop is closed. It returns nil only if the replica then has all the data. psync is false if the replica used the legacy SYNC command, which is not supported.
+// done or Options.Stop is closed. It returns nil only if the replica then has all the data. psync
+// is false if the replica used the legacy SYNC command, which is not supported.
 func (r *replica) feed(ctx context.Context, psync bool) error {
 	start := time.Now()
 	watcher, err := r.o.Client.WatchPrefix(ctx, "", client.WithAllDatabases())
