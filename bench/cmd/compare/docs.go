@@ -42,7 +42,6 @@ func (g guide) draw(root string) (err error) {
 		replaceBlock(page, "summary", g.summary(false)),
 		replaceBlock(page, "method", method),
 		replaceBlock(tables, "method", exactMethod),
-		replaceBlock(tables, "results", g.table(false)),
 		replaceBlock(tables, "sweep", g.table(true)))
 }
 
@@ -148,22 +147,13 @@ func (g guide) method(rows []row) string {
 	return text
 }
 
-// table returns the results of the rows that are ranked, or of all other rows. It omits the
-// headlines, which the performance guide shows.
+// table returns the results of the rows that are ranked, or of all other rows.
 func (g guide) table(ranked bool) string {
 	var lines string
-	all := g.results("")
-	isHeadline := func(r result) bool {
-		return slices.ContainsFunc(headlines, func(h headline) bool {
-			i := slices.IndexFunc(all, h.matches)
-			return i >= 0 && all[i].Work == r.Work && all[i].Metric == r.Metric
-		})
-	}
 	for _, r := range allRows() {
-		if r.ranked != ranked {
-			continue
+		if r.ranked == ranked {
+			lines += r.tableLines(g.Rows[r.name])
 		}
-		lines += r.tableLines(slices.DeleteFunc(slices.Clone(g.Rows[r.name]), isHeadline))
 	}
 	if lines == "" {
 		return notMeasured + "\n"

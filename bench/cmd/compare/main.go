@@ -80,6 +80,7 @@ func main() {
 	var b bench
 	names := flag.String("rows", "all", `comma-separated list of rows to run, which may contain *, or "all" or "guide"`)
 	list := flag.Bool("list", false, "list the rows and exit")
+	saved := flag.Bool("saved", false, "print the saved results and exit")
 	redraw := flag.Bool("redraw", false, "regenerate the pages from the saved results and exit")
 	regression := flag.Bool("regression", false, "compare CPU time with the build given by --against, "+
 		"on a few core workloads, and fail if it has risen")
@@ -111,13 +112,16 @@ func main() {
 		}
 		return
 	}
-	if *redraw {
+	if *saved || *redraw {
 		g, err := readGuide(repository)
-		if err == nil {
+		if err == nil && *redraw {
 			err = g.draw(repository)
 		}
 		if err != nil {
 			log.Fatal(err)
+		}
+		if *saved {
+			fmt.Print(g.table(false))
 		}
 		return
 	}

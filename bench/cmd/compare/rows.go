@@ -52,7 +52,7 @@ type load func(context.Context, *bench, *side) (round, error)
 // round runs a workload once and returns one sample per metric.
 type round func() ([]sample, error)
 
-// allRows returns all rows, in the order in which they appear in bench/README.md.
+// allRows returns all rows, in the order in which their results are printed.
 func allRows() []row {
 	return slices.Concat(guideRows(), oneNodeRows(), scriptRows(), []row{typesRow()}, clusterRows(),
 		pipelineRows(), []row{sweepRow()})
