@@ -38,6 +38,9 @@ const (
 // must therefore wait until that has happened. RecentPushes identifies such requests, so that no
 // other requests have to wait. The zero value is ready to use.
 type RecentPushes struct {
+	// Awaited, if not nil, limits the record to the keys on which a client may be blocked.
+	Awaited interface{ MayAwait(key []byte) bool }
+
 	// Keys are kept in two generations. When newer is full, it replaces older, which bounds the
 	// memory without ever discarding the latest pushes. A key is never in both generations.
 	newer, older pushGeneration
@@ -148,7 +151,7 @@ func (p *RecentPushes) Record(r *Request, atRisk [][]byte, client Client) {
 // Reset discards all recorded pushes and frees their memory.
 func (p *RecentPushes) Reset(client Client) {
 	client.State().BackendBytes -= p.charged
-	*p = RecentPushes{}
+	*p = RecentPushes{Awaited: p.Awaited}
 }
 
 // destination returns the key that a command overwrites, such as the first key of ZUNIONSTORE or
@@ -169,6 +172,9 @@ func (c *Command) destination() (key []byte, ok bool) {
 
 // add merges push into the record for key, and moves that record to the newer generation.
 func (p *RecentPushes) add(key []byte, push pushedKey) {
+	if p.Awaited != nil && !p.Awaited.MayAwait(key) {
+		return
+	}
 	hash := maphash.Bytes(pushSeed, key)
 	g := &p.newer
 	k, found := g.byHash[hash]

@@ -28,6 +28,10 @@
 // such changes, the table keeps a list of recent changes while any request is open, and Finish
 // checks the request's keys against that list.
 //
+// The store reports only the changes that somebody needs (see store.Observation). A table asks for
+// its registered keys and prefixes, and for the keys that open requests have declared with
+// BeginReading. A request that was opened with Begin needs every change until it finishes.
+//
 // An invalidation must not overtake a reply that contains the old value, or the client would cache
 // the stale value forever. The Tracker therefore holds each invalidation back until all requests
 // that were open when it arrived have finished. By then, the Tracker also knows whether the client
@@ -73,6 +77,8 @@
 // poller recognizes them by their times on the leader's clock; see leaderTimeAt.
 //
 // # Keyspace events
+//
+// An event is built only if a subscription could match it, or if a feed is recording.
 //
 // Every replica generates the events of the entries that it applies. A subscriber cannot switch from
 // one replica to another without a gap, because each replica removes expired keys at its own pace.

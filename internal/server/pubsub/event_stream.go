@@ -101,8 +101,9 @@ func (s *eventStream) follow(ctx context.Context) {
 		if position == fromNow {
 			node, err = s.leader(ctx)
 		}
+		fetches := s.needsPolls()
 		if err == nil {
-			reply, err = s.poll(ctx, node, position, pollWait)
+			reply, err = s.poll(ctx, node, position, pollWait, fetches)
 		}
 		if err != nil {
 			if !s.needsPolls() {
@@ -112,6 +113,9 @@ func (s *eventStream) follow(ctx context.Context) {
 			continue
 		}
 		s.silentTicks.Store(0)
+		if !fetches && s.needsPolls() {
+			continue // keymiss events have been enabled, and the poll may have skipped some
+		}
 		s.relay.noteLetters(reply.Letters)
 		if reply.HasGap() && !awaited && s.needsPolls() {
 			return
@@ -139,14 +143,18 @@ func (s *eventStream) leader(ctx context.Context) (string, error) {
 }
 
 // poll returns the events in a node's feed from the given position on. If there are none, the node
-// waits for one.
+// waits for one. Unless fetches is set, the node skips all events, so the poll only keeps up with the
+// feed's position.
 func (s *eventStream) poll(
-	ctx context.Context, node string, from uint64, wait time.Duration,
+	ctx context.Context, node string, from uint64, wait time.Duration, fetches bool,
 ) (wire.FilteredEvents, error) {
 	body := wire.WatchBody{
 		Partition: uint32(s.partition), From: wire.WatchPosition{Index: from}, WaitMs: uint32(wait.Milliseconds()),
 	}
-	filter := wire.EventFilter{Reader: s.reader, Rewind: from, Prefixes: []string{""}}
+	filter := wire.EventFilter{Reader: s.reader, Rewind: from}
+	if fetches {
+		filter.Prefixes = []string{""}
+	}
 	req := wire.Request{
 		Op: wire.OpWatch, OpFlags: wire.WatchPrefix | wire.WatchEvents | wire.WatchFilter,
 		Flags: wire.FlagConsistency, Consistency: wire.Local, Body: filter.Append(body.Append(nil)),
@@ -167,9 +175,9 @@ func (s *eventStream) awaitParent(ctx context.Context, node string) bool {
 	// The node has replied for the child, so it has applied the split. A separate reader asks for
 	// the end of the parent's feed, because the parent's own reader must keep its position.
 	probe := &eventStream{relay: s.relay, partition: s.parent.partition}
-	reply, err := probe.poll(ctx, node, fromNow, 0)
+	reply, err := probe.poll(ctx, node, fromNow, 0, false)
 	for err != nil && timeutil.Sleep(ctx, retryEvery) {
-		reply, err = probe.poll(ctx, node, fromNow, 0)
+		reply, err = probe.poll(ctx, node, fromNow, 0, false)
 	}
 	for ctx.Err() == nil {
 		if _, position := s.parent.source(); position >= reply.Next {

@@ -244,7 +244,7 @@ func (fs *feeds) enter(partition int) {
 	f.recording.Store(true)
 	f.used.Store(true)
 	fs.active.Add(1)
-	// The node reports key changes only while someone has registered interest in them.
+	// A relay may later rewind for any key, so the feed needs every change.
 	fs.node.Observation().Interest(1)
 }
 

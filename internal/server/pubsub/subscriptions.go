@@ -77,6 +77,7 @@ func (c *Client) Subscribe(kind Kind, name []byte) error {
 		c.release(size)
 		return err
 	}
+	c.hub.observeSubscription(kind, name, 1)
 	if c.hub.Bus != nil {
 		c.hub.Bus.Subscribe(uint64(kind), nameCopy)
 	}
@@ -97,6 +98,7 @@ func (c *Client) Unsubscribe(kind Kind, name []byte) {
 		return
 	}
 	c.hub.Unsubscribe(kind, string(name), c)
+	c.hub.observeSubscription(kind, name, -1)
 	if c.hub.Bus != nil {
 		c.hub.Bus.Unsubscribe(uint64(kind), string(name))
 	}

@@ -82,7 +82,14 @@ func (s *frontEnd) redirectTarget(id uint64) *pubsub.Client {
 // invalidations correctly relative to its reply.
 func (s *frontEnd) serveTracked(spec *command.Spec, args [][]byte) {
 	tracker := s.tracker
-	s.tracked = tracker.Begin()
+	switch spec.Kind {
+	case command.KindRead:
+		s.tracked = tracker.BeginReading(spec.KeysOf(args))
+	case command.KindWrite:
+		s.tracked = tracker.BeginReading(command.KeyList{})
+	default:
+		s.tracked = tracker.Begin()
+	}
 	// Commands such as FLUSHALL and SWAPDB change keys without naming them, so the client must
 	// invalidate its entire cache.
 	if spec.Flags&command.FlagWrite != 0 && (spec.Has(command.AboutAllKeys) || spec.Tag == command.TagSwapDB) {

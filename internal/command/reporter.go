@@ -13,28 +13,36 @@ import (
 // looks up the entry, because the write is rejected or its condition fails, leaves both the entry
 // and the event to the sweeper. See docs/design/table.md.
 
-// expiryReporter wraps the Data (the key lookup) and the observer (the receiver of keyspace events)
-// of a single write. It tracks the expired entries that the write looks up, and emits the "expired"
-// event for each key before the write's own events for that key.
+// A reporter passes the observed events of a single write on to the observer. It also wraps the
+// write's Data (the key lookup) to track the expired entries that the write looks up, and emits the
+// "expired" event for each key before the write's own events for that key.
 //
 // For example, if k has expired but is still in the table, SET k v emits "expired" before "set".
 // DEL k finds no live key and has no event of its own, so end emits "expired" for it.
-type expiryReporter struct {
+type reporter struct {
 	data     Data
 	observer ChangeObserver
+	observed store.Classes
 	expired  map[string]bool // keys whose "expired" event has not been emitted yet
 	entry    store.Entry
+	change   store.Change // passing the caller's Change to observer would move it to the heap
 }
 
-// begin prepares r for a write. data.Find must fill in its entry argument even for an expired key,
-// as FindLive does.
-func (r *expiryReporter) begin(data Data, observer ChangeObserver) {
+// beginReport prepares a.reporter for a write whose changes of the given classes are observed.
+// data.Find must fill in its entry argument even for an expired key, as FindLive does.
+func (a *Applier) beginReport(data Data, observed store.Classes) *reporter {
+	r := &a.reporter
 	r.data = data
-	r.observer = observer
+	r.observed = observed
+	r.observer = a.deferredObserver
+	if r.observer == nil {
+		r.observer = a.table.Observer()
+	}
+	return r
 }
 
 // add records that the write found an expired entry for key.
-func (r *expiryReporter) add(key []byte) {
+func (r *reporter) add(key []byte) {
 	if r.expired == nil {
 		r.expired = map[string]bool{}
 	}
@@ -42,7 +50,7 @@ func (r *expiryReporter) add(key []byte) {
 }
 
 // Find implements Data.
-func (r *expiryReporter) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
+func (r *reporter) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
 	s, h, found = r.data.Find(key, e)
 	// A key that is not found but has an expiry time has expired and is still in the table.
 	if !found && e.ExpireAt != 0 {
@@ -51,18 +59,26 @@ func (r *expiryReporter) Find(key []byte, e *store.Entry) (s *store.Stripe, h ui
 	return s, h, found
 }
 
-// KeyChanged implements ChangeObserver.
-func (r *expiryReporter) KeyChanged(c *store.Change) {
-	if r.expired[string(c.Key)] {
+// report emits one of the write's own events.
+func (r *reporter) report(c *store.Change) {
+	if r.expired != nil && r.expired[string(c.Key)] {
 		delete(r.expired, string(c.Key))
-		r.observer.KeyChanged(store.Expiry(c.Key))
+		r.send(store.Expiry(c.Key))
 	}
-	r.observer.KeyChanged(c)
+	r.send(c)
+}
+
+func (r *reporter) send(c *store.Change) {
+	if r.observed.Has(c.Class) {
+		r.change = *c
+		r.observer.KeyChanged(&r.change)
+		r.change.Key, r.change.Fields = nil, nil // do not retain the request
+	}
 }
 
 // end emits the events for expired entries that the write removed without emitting an event of its
 // own, as DEL does.
-func (r *expiryReporter) end() {
+func (r *reporter) end() {
 	if r.expired == nil {
 		return
 	}
@@ -70,7 +86,7 @@ func (r *expiryReporter) end() {
 		// The expired entry is gone if the key now has a live value or no entry at all. Otherwise,
 		// it is left to the sweeper.
 		if _, _, found := r.data.Find([]byte(key), &r.entry); found || r.entry.ExpireAt == 0 {
-			r.observer.KeyChanged(store.Expiry([]byte(key)))
+			r.send(store.Expiry([]byte(key)))
 		}
 	}
 	r.expired = nil
