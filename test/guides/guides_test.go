@@ -111,16 +111,24 @@ func TestDev_RestartsWhileAnotherMemberIsDown(t *testing.T) {
 	})
 }
 
-// Every Go example in docs/testing.md must appear verbatim in a test file, so that it is compiled
-// and run.
+// Every Go example on these pages must appear in a test file, so that it is compiled and run. Only
+// the spacing and the servers' addresses may differ.
 func TestGuides_GoExamplesAreRealTests(t *testing.T) {
-	tests, err := os.ReadFile("../embedded/guide_test.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, block := range markdown.Read(t, "../../docs/testing.md") {
-		if block.Language == "go" && !strings.Contains(string(tests), strings.Join(block.Lines, "\n")) {
-			t.Errorf("docs/testing.md:%d: this example is not in test/embedded/guide_test.go", block.Line)
+	addresses := regexp.MustCompile(`\[\]string\{"127\.0\.0\.1:.*?\}`)
+	unspaced := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	for page, file := range map[string]string{
+		"docs/testing.md":   "test/embedded/guide_test.go",
+		"docs/go-client.md": "test/guides/goclient_test.go",
+	} {
+		tests, err := os.ReadFile("../../" + file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, block := range markdown.Read(t, "../../"+page) {
+			example := addresses.ReplaceAllString(strings.Join(block.Lines, "\n"), "addresses")
+			if block.Language == "go" && !strings.Contains(unspaced(string(tests)), unspaced(example)) {
+				t.Errorf("%s:%d: this example is not in %s", page, block.Line, file)
+			}
 		}
 	}
 }

@@ -23,6 +23,7 @@ var guides = []string{
 var order = []string{
 	"Install",
 	"Start and stop",
+	"Set up users and TLS",
 	"Start a cluster",
 	"Connect applications",
 	"Certificates",
@@ -41,8 +42,8 @@ var order = []string{
 	"The console",
 	"Back up and restore",
 	"Nightly backups",
-	"Restore",
 	"A continuous archive",
+	"Restore",
 	"Set up a standby",
 	"Switch to the standby",
 	"After the loss of a site",
@@ -51,6 +52,8 @@ var order = []string{
 	"Replicas that differ",
 	"Undo a mistake",
 	"Undo a change to one key",
+	"Restore after losing every node",
+	"A worked example",
 }
 
 // readGuides returns the blocks of all guides, in the order in which they run.

@@ -56,15 +56,17 @@ var steps = map[string]step{
 	"Start and stop": {before: func(p *player) {
 		p.copy("packaging/vega-server.toml", "../etc/vegadb/vega-server.toml", func(text string) string { return p.w.translate(operator, text) })
 	}},
+	"Set up users and TLS": {after: func(p *player) {
+		p.sh(operator, "cp shop.password shop.first && cp ops.password ops.first")
+	}},
 	"Start a cluster": {before: func(p *player) {
-		p.writeUsers()
 		// Only addresses are replaced here, because each node has its own paths.
 		p.copy("packaging/vega-server-cluster.conf", "vega-server-cluster.conf", p.w.subnets.Replace)
 	}},
 	"Connect applications": {on: app, before: func(p *player) {
 		p.sh(operator, p.loginToCluster())
 		p.sh(operator, "until vega-client cluster status --wait; do sleep 0.1; done")
-		p.sh(operator, "scp certs/ca.crt app: && scp ops.password app:shop.password")
+		p.sh(operator, "scp certs/ca.crt shop.password app:")
 	}, after: (*player).connectAfterFailovers},
 	"Check the status": {before: func(p *player) {
 		p.sh(operator, "vega-client config get maxmemory | grep 4294967296")
@@ -99,12 +101,8 @@ var steps = map[string]step{
 		before: func(p *player) { p.sh(operator, "rm ops.password") },
 		after:  func(p *player) { p.checkNewPassword("ops") },
 	},
-	"Monitoring": {before: func(p *player) {
-		p.sh(operator, "cp first.password prometheus.password")
-	}, after: (*player).scrape},
-	"Nightly backups": {before: func(p *player) {
-		p.sh(operator, "cp first.password backup.password")
-	}, after: func(p *player) {
+	"Monitoring": {after: (*player).scrape},
+	"Nightly backups": {after: func(p *player) {
 		p.sh(operator, "vega-client backup verify /var/backups/vegadb/*Z && grep vegadb_backup_last_success /var/lib/prometheus/node-exporter/vegadb-backup.prom")
 	}},
 	"Restore":          {before: func(p *player) { p.startSingleNode("other", "10.1.0.1") }},
@@ -121,6 +119,10 @@ var steps = map[string]step{
 		after:  func(p *player) { p.startAndWait("db1", "10.0.0.1") },
 	},
 	"Undo a change to one key": {before: func(p *player) { p.sh(operator, "vega-client set price 10") }},
+	"Restore after losing every node": {before: (*player).loseEveryNode, after: func(p *player) {
+		p.sh(operator, "test $(vega-client exists key-1 key-2000 last | tr -dc 0-9) = 3")
+		p.sh(operator, "vega-client cluster users | grep by-command")
+	}},
 }
 
 // A player runs the commands from the guides on a set of simulated machines, and compares their
@@ -295,21 +297,18 @@ func (p *player) link(name, target string) {
 	p.w.must(os.Symlink(target, path))
 }
 
-// writeUsers writes the users file shown in the guide, with a real password hash and with the
-// backup user that the guide tells the reader to add.
-func (p *player) writeUsers() {
-	hash := exec.Command(clustertest.Server(p.t), "hash-password")
-	hash.Stdin = strings.NewReader("secret\n")
-	hashed, err := hash.Output()
-	p.w.must(err)
-	users := strings.Join(p.find("Set up users and TLS", "acl").Lines, "\n")
-	users += "\nuser backup on #pbkdf2-sha256$600000$… ~* &* +@all\n"
-	users = strings.ReplaceAll(users, "#pbkdf2-sha256$600000$…", strings.TrimSpace(string(hashed)))
-	home := filepath.Join(p.w.root(operator), "home")
-	p.w.must(os.WriteFile(filepath.Join(home, "users.acl"), []byte(users), 0o600))
-	for _, name := range []string{"ops.password", "first.password"} {
-		p.w.must(os.WriteFile(filepath.Join(home, name), []byte("secret\n"), 0o600))
+// loseEveryNode destroys the cluster once its archive has a last key and a user that is not in the
+// users file. It then starts an empty cluster on the same machines.
+func (p *player) loseEveryNode() {
+	p.sh(operator, "vega-client acl setuser by-command off && vega-client set last yes")
+	p.sh(operator, `other="vega-client --addr 10.1.0.1:8342"
+until $other restore /backups/archive --into-other-cluster --overwrite --replace-users &&
+	$other get last | grep yes && $other acl users | grep by-command; do sleep 0.1; done`)
+	for _, machine := range []string{"db1", "db2", "db3"} {
+		p.w.kill(machine)
+		p.sh(machine, "find /var/lib/vegadb/ -mindepth 1 -delete")
 	}
+	p.sh(operator, strings.Join(p.find("Start a cluster", "sh").Lines, "\n"))
 }
 
 // checkNewPassword checks that a user's new password works and the original one is permanently
@@ -321,7 +320,7 @@ func (p *player) checkNewPassword(user string) {
 		for n := 1; n <= 3; n++ {
 			login := fmt.Sprintf("VEGA_USER=%s VEGA_ADDR=10.0.0.%d:8342 VEGA_PASSWORD_FILE=", user, n)
 			p.sh(operator, "until "+login+user+".password vega-client ping; do sleep 0.1; done")
-			p.sh(operator, login+"first.password vega-client ping 2>&1 | grep -i 'wrong.*password'")
+			p.sh(operator, login+user+".first vega-client ping 2>&1 | grep -i 'wrong.*password'")
 		}
 	}
 	check()

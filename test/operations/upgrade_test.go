@@ -147,7 +147,9 @@ func (p *player) playSection(heading string) {
 func (p *player) startOlderRelease(dir string) {
 	p.linkRelease(dir)
 	p.sh(operator, "make install")
-	p.writeUsers()
+	// All users have the password that connect sends, so skip the block that generates passwords.
+	p.sh(operator, "for user in shop ops backup prometheus; do echo secret > $user.password; done")
+	p.sh(operator, p.script("cat > users.acl"))
 	settings, err := os.ReadFile(filepath.Join(dir, "packaging/vega-server-cluster.conf"))
 	p.w.must(err)
 	home := filepath.Join(p.w.root(operator), "home")
@@ -201,12 +203,17 @@ func (p *player) upgradeRouter() {
 // upgradeCommands returns the guide's script that upgrades each node in a loop and then compares
 // the replicas.
 func (p *player) upgradeCommands() string {
+	return p.script("for host in")
+}
+
+// script returns the first code block that starts with the given text.
+func (p *player) script(start string) string {
 	for _, b := range p.blocks {
-		if b.Heading == "Rolling upgrade" && strings.HasPrefix(b.Lines[0], "for host in") {
+		if strings.HasPrefix(b.Lines[0], start) {
 			return strings.Join(b.Lines, "\n")
 		}
 	}
-	p.t.Fatal("the page has no loop that upgrades the nodes")
+	p.t.Fatalf("the guides have no block that starts with %q", start)
 	return ""
 }
 

@@ -59,7 +59,7 @@ func TestDefaults_OfARunningNodeMatchTheConfigurationPage(t *testing.T) {
 		}
 		// Some defaults follow the size of a container or a small machine, and the page says so.
 		followsMemory := strings.Contains(description, "(sizing.md#the-memory-budget)") ||
-			strings.Contains(description, "(sizing.md#large-values)")
+			strings.Contains(description, "(memory.md#large-values)")
 		if got[1] != want && !followsMemory {
 			t.Errorf("CONFIG GET %s = %q, but the page says %q", name, got[1], want)
 		}

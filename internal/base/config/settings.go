@@ -54,7 +54,7 @@ func listenSettings(c *Server) []*Setting {
 			Name: "tls-addr", Example: "127.0.0.1:7005",
 			Help: "Second address for clients, which requires TLS. If it is set, addr does not use TLS",
 			Detail: "It requires `tls-cert`, and corresponds to Redis's `tls-port` when `port` is not 0. See " +
-				"[a TLS port beside a plain port](security.md#a-tls-port-beside-a-plain-port).",
+				"[a TLS port beside a plain port](acl.md#a-tls-port-beside-a-plain-port).",
 			value: stringValue{&c.TLSAddr, "host:port"},
 		},
 		{
@@ -177,7 +177,7 @@ func dataSettings(c *Server) []*Setting {
 			Name: "partitions", Example: "16",
 			Help: "Fixed number of partitions, which disables automatic splits. Use 0 to let the cluster decide",
 			Detail: "You can usually leave this unset. The cluster then starts with one partition and " +
-				"[splits it automatically](maintenance.md#split-partitions). A cluster with `replicas` set " +
+				"[splits it automatically](scaling.md#split-partitions). A cluster with `replicas` set " +
 				"to 1 cannot split, so it starts with 16 partitions. A standalone node keeps one partition " +
 				"regardless of machine size; see [when it needs more](sizing.md#partitions). The setting " +
 				"cannot be changed later.",
@@ -241,7 +241,7 @@ func dataSettings(c *Server) []*Setting {
 			Name: "max-value-bytes", Redis: "proto-max-bulk-len", Example: "1MiB", Runtime: true,
 			Help: "Maximum size of a single value",
 			Detail: "The limit applies to a string value and to each element of a collection. Key names " +
-				"are limited to 512 KiB. In a container below 1 GiB, [the default is lower](sizing.md#large-values). " +
+				"are limited to 512 KiB. In a container below 1 GiB, [the default is lower](memory.md#large-values). " +
 				"Values that already exceed the limit are kept.",
 			value: sizeValue(&c.MaxValueBytes, 1<<10, 512<<20),
 		},
@@ -510,7 +510,7 @@ func limitSettings(c *Server) []*Setting {
 			Name: "buffer-limit", Example: "2GiB", Runtime: true,
 			Help: "Total memory for the requests, replies and scripts of all connections",
 			Detail: "It must be at least `output-limit` and at least four times `max-value-bytes`. When " +
-				"this memory is exhausted, most large requests [wait for their turn](sizing.md#memory-for-clients), " +
+				"this memory is exhausted, most large requests [wait for their turn](memory.md#memory-for-clients), " +
 				"while small requests are still served.",
 			value: sizeValue(&c.BufferLimit, 1<<20, maxSize),
 		},
@@ -588,7 +588,7 @@ func processSettings(c *Server) []*Setting {
 			Help: "URL of the OpenTelemetry collector to send traces to",
 			Detail: "If it is empty, `OTEL_EXPORTER_OTLP_ENDPOINT` applies. " +
 				"The server records a span for each command that takes 100 ms or longer, and for each " +
-				"command that [a client asks to trace](monitoring.md#traces). Metrics are served " +
+				"command that [a client asks to trace](traces.md). Metrics are served " +
 				"separately, at `/metrics`.",
 			value: stringValue{&c.OTLPEndpoint, "url"},
 		},

@@ -29,7 +29,7 @@ func TestMetrics_ReferencedInDocsAndDashboardsExist(t *testing.T) {
 		types[m[1]] = m[2]
 	}
 	for _, file := range []string{
-		"docs/monitoring.md", "docs/sizing.md", "docs/standby.md", "docs/undo.md",
+		"docs/monitoring.md", "docs/memory.md", "docs/standby.md", "docs/undo.md",
 		"packaging/monitoring/vegadb-rules.yml", "packaging/monitoring/grafana-dashboard.json",
 	} {
 		text, err := os.ReadFile(filepath.Join("..", "..", "..", file))
