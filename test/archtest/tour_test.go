@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// This file keeps the pages that explain the code (such as docs/tour.md, docs/requests.md and the
+// This file keeps the pages that explain the code (such as docs/tour.md, the design chapters and the
 // lessons in lab/lessons) from going stale. The identifiers, files and mutants that they mention
 // must exist.
 
@@ -40,7 +40,7 @@ func TestTour_NamesOnlyCodeThatExists(t *testing.T) {
 	pages, _ := filepath.Glob(filepath.Join(root, "lab/lessons/*.md")) // the pattern is valid
 	chapters, _ := filepath.Glob(filepath.Join(root, "docs/design/*.md"))
 	pages = append(pages, chapters...)
-	for _, name := range []string{"tour.md", "architecture.md", "requests.md"} {
+	for _, name := range []string{"tour.md", "architecture.md"} {
 		pages = append(pages, filepath.Join(root, "docs", name))
 	}
 	checked := 0
