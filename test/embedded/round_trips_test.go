@@ -19,13 +19,13 @@ import (
 )
 
 // This file measures how many network round trips each kind of operation takes, and compares the
-// results with the table in docs/latency.md. On the simulated clock, only the network takes time,
+// results with the table in docs/performance.md. On the simulated clock, only the network takes time,
 // so the count is the elapsed time divided by roundTrip.
 
 var updateRoundTrips = flag.Bool("update", false, "write the measured round trips to "+latencyPage)
 
 const (
-	latencyPage = "../../docs/latency.md"
+	latencyPage = "../../docs/performance.md"
 	// roundTrip is the simulated round-trip time between two servers. There is no latency between a
 	// client and a server.
 	roundTrip = 16 * time.Millisecond
@@ -194,7 +194,7 @@ func (z *zonedCluster) measure(server string, steps []string) int {
 	return toRoundTrips(durations[len(durations)/2])
 }
 
-// This test checks the round-trip table in docs/latency.md against measurements. After an
+// This test checks the round-trip table in docs/performance.md against measurements. After an
 // intentional change, run it with -update and review the diff of the page.
 func TestRoundTrips_AreAsDocumented(t *testing.T) {
 	page, err := os.ReadFile(latencyPage)
