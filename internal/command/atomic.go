@@ -47,13 +47,16 @@ func (s *Spec) MayExceedLimits(args [][]byte, encoded []byte) bool {
 	return o.mayExceedLimits()
 }
 
+// ReadsData reports whether s is a read that returns stored values. A read without the "access" key
+// flag returns only metadata, such as a length.
+func (s *Spec) ReadsData() bool { return s.Kind == KindRead && s.KeyFlags != "RO" }
+
 func (o *op) mayExceedLimits() bool {
 	switch {
 	case o.code != opCall:
 		return o.code == opAppend || o.returnsData()
 	case o.spec.Kind == KindRead:
-		// A read without the "access" key flag returns only metadata, such as a length.
-		return o.spec.KeyFlags != "RO"
+		return o.spec.ReadsData()
 	}
 	return o.spec.ReturnsData || o.spec.Growth != nil || o.spec.NeedsLimits(o.args)
 }

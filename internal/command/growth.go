@@ -70,12 +70,8 @@ type Estimator struct {
 func NewEstimator(commands *Table) *Estimator { return &Estimator{op: op{commands: commands}} }
 
 // Plain reports whether a valid entry is known to be a single op that adds no more data than its
-// own length. It is a fast path that lets nearly every write skip the much slower Estimate. source
-// is the entry's Source, or nil.
-func (e *Estimator) Plain(entry []byte, source *Source) bool {
-	if source != nil && source.Spec.Do != nil {
-		return e.plainCall(source.Spec)
-	}
+// own length. It is a fast path that lets nearly every write skip the much slower Estimate.
+func (e *Estimator) Plain(entry []byte) bool {
 	start := HeaderBytes
 	if hasFlag(entry, entryHasSession) {
 		start += sessionBytes
@@ -91,17 +87,16 @@ func (e *Estimator) Plain(entry []byte, source *Source) bool {
 	args := ops[min(argsOffset(OpFlags(ops[1])), len(ops)):]
 	_, size := binary.Uvarint(args)
 	name, _, ok := CutBytes(args[max(size, 0):])
-	return ok && e.plainCall(e.op.commands.Lookup(name))
+	spec := e.op.commands.Lookup(name)
+	return ok && spec != nil && spec.Variant == nil && spec.IsPlain(opCall, e.Compresses)
 }
 
-// plainCall is like Plain, for a call of the given command, which may be nil.
-func (e *Estimator) plainCall(spec *Spec) bool {
-	return spec != nil && spec.Variant == nil && spec.Growth == nil && (!e.Compresses || spec.OneKey())
+// IsPlain reports whether the command's op, which begins with the given byte, adds no more data than
+// its own length. If the node compresses values, that excludes the ops that may decompress one.
+func (s *Spec) IsPlain(code byte, compresses bool) bool {
+	mayDecompress := code == opAppend || (code == opCall && !s.OneKey())
+	return s.Growth == nil && !(compresses && mayDecompress)
 }
-
-// smallPut is the largest value size for which it is not worth looking up the size of the value
-// being replaced.
-const smallPut = 16 << 10
 
 // Estimate returns the growth that a valid entry will cause when it is applied to t. pending is an
 // upper bound on the bytes added by the entries that will be applied before it. The caller must not

@@ -56,7 +56,7 @@ func Members(entry []byte) iter.Seq[[]byte] {
 //
 // Unlike Lock, it implies SetLocked(true), so Apply does not lock the stripes again for each
 // member. It also leaves the evaluation of check ops, which make a member conditional on key
-// versions, to Apply.
+// versions, to Apply. The members form a series; see series.go.
 func (a *Applier) LockMembers(t *store.Table, entry []byte) (mask uint64, err error) {
 	// Reset these so that ChangedAllKeys does not describe an earlier entry if no member ends up
 	// being applied.
@@ -80,5 +80,6 @@ func (a *Applier) LockMembers(t *store.Table, entry []byte) (mask uint64, err er
 	a.prefetcher.Flush()
 	t.LockMask(mask)
 	a.locked = true
+	a.inSeries = true
 	return mask, nil
 }

@@ -6,20 +6,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 )
 
-// A Source is the request from which an entry with a single op was encoded. A standalone node
-// applies an entry moments after encoding it, and passes the Source along so that the command does
-// not have to be decoded, looked up and hashed a second time.
+// A Source is the request from which the first op of an entry was encoded. A standalone node applies
+// an entry moments after encoding it, and passes the Source along so that the command does not have
+// to be decoded, looked up and hashed a second time.
 //
 // A Source holds nothing that cannot be derived from the entry and the table. The log contains only
 // the entry, and replaying it has exactly the same result.
 type Source struct {
 	Spec *Spec
-	// Args are the arguments that were passed to Spec.Encode, of which Args[1] is the only key. The
-	// command may replace some of them with equivalent spellings; see Call.Respell.
+	// Args are the arguments that were passed to Spec.Encode. The command may replace some of them
+	// with equivalent spellings; see Call.Respell.
 	Args [][]byte
-	// Hash is the hash of the key in the table that the entry is applied to, if Hashed is set.
-	Hash   uint64
-	Hashed bool
+	// Hash is the hash of the first key in the table that the entry is applied to.
+	Hash uint64
 }
 
 // SetSource declares the request from which the next entry was encoded. The caller must call

@@ -127,3 +127,15 @@ func (s *Spec) checkTraits() error {
 	}
 	return nil
 }
+
+// FitsRun reports whether a standalone node may execute the command together with its neighbors in
+// a pipeline, because it names all of its keys and needs no special treatment.
+func (s *Spec) FitsRun() bool { return s.fitsRun }
+
+// deriveFitsRun must run after deriveKeys and deriveTraits.
+func (s *Spec) deriveFitsRun() {
+	usesKeys := (s.Kind == KindRead || s.Kind == KindWrite) && s.FirstKey == 1 && s.FindPatterns == nil
+	// The front end rewrites MOVE, and writes administrative commands to the audit log.
+	isSpecial := s.Wait != nil || s.Role != RoleOnData || s.Tag == TagMove || s.Access == AccessAdmin
+	s.fitsRun = usesKeys && !isSpecial && s.Growth == nil
+}

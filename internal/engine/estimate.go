@@ -21,16 +21,10 @@ const measuredElements = 64
 // reserveReply reports whether the direct write r may proceed. If not, it sets out.Err to a
 // budget.Short or a *request.LeaseError.
 func (c *conn) reserveReply(r *request.Request, out *request.Reply) bool {
-	if !r.WritesAndReturnsData() {
+	if !r.WritesAndReturnsData() || c.mayReplyUnestimated(r) {
 		return true
 	}
 	e := c.engine
-	// On a single node, an event loop builds one reply at a time, so it can skip the estimate until
-	// replies pile up.
-	isSequential := !e.Clustered && c.client.State().Batched
-	if isSequential && r.ReplyLease == 0 && e.Buffers.Leased() <= budget.Prompt {
-		return true
-	}
 	need := min(e.estimateReply(r), int(e.Live.Current().OutputLimit))
 	// The estimate cannot see the values that earlier commands are about to write. Such requests must
 	// not deepen an overdraft.
@@ -47,6 +41,13 @@ func (c *conn) reserveReply(r *request.Request, out *request.Reply) bool {
 		out.Err = out.Lease.Err()
 	}
 	return out.Err == nil
+}
+
+// mayReplyUnestimated reports whether r needs no estimate. On a single node, an event loop builds one
+// reply at a time, so it can skip the estimate until replies pile up.
+func (c *conn) mayReplyUnestimated(r *request.Request) bool {
+	isSequential := !c.engine.Clustered && c.client.State().Batched
+	return isSequential && r.ReplyLease == 0 && c.engine.Buffers.Leased() <= budget.Prompt
 }
 
 // wasExecuted reports whether r is a retry of a write whose outcome its partition has stored.
@@ -73,8 +74,7 @@ func (e *Engine) estimateReply(r *request.Request) (bytes int) {
 	for i := range r.Commands {
 		c := &r.Commands[i]
 		spec := c.Spec
-		// A read without the "access" key flag returns only metadata, such as a length.
-		isLookup := spec.Kind == command.KindRead && spec.KeyFlags != "RO"
+		isLookup := spec.ReadsData()
 		if !isLookup && !c.ReturnsData() {
 			continue
 		}

@@ -185,6 +185,7 @@ func (g *Group) applyMembers(
 			w.current++
 		}
 	}
+	g.applier.StoreOpen()
 	g.recordChanges(t, index, entry)
 	return nil
 }

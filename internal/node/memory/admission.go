@@ -71,14 +71,13 @@ func (l *Limiter) NewAdmission(group Group, commands *command.Table) *Admission 
 
 // NeedsEstimate reports whether a write to standalone partitions has to go through Estimate and
 // Limiter.Admit. It provides a fast path for common writes such as a single small SET. The write
-// consists of the given number of entries, and first is its entry for this partition. source is the
-// Source of that entry, or nil.
-func (a *Admission) NeedsEstimate(first []byte, source *command.Source, entries int) bool {
+// consists of the given number of entries, and first is its entry for this partition.
+func (a *Admission) NeedsEstimate(first []byte, entries int) bool {
 	limit := a.limiter.Usage.Limit()
 	if limit < MinLimit {
 		return false
 	}
-	isSmall := entries == 1 && int64(len(first)) <= Slack(limit) && a.estimator.Plain(first, source)
+	isSmall := entries == 1 && int64(len(first)) <= Slack(limit) && a.estimator.Plain(first)
 	return !isSmall || a.limiter.UnderPressure()
 }
 
@@ -127,7 +126,7 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 	// While a long-running entry is being applied, admit only small writes. Estimating other writes
 	// could block on a lock stripe, and their reservations would pile up and delay writes to other
 	// partitions.
-	small := len(entry) <= smallEntry && a.bytes <= Slack(limit)/4 && a.estimator.Plain(entry, nil)
+	small := len(entry) <= smallEntry && a.bytes <= Slack(limit)/4 && a.estimator.Plain(entry)
 	if !small && a.group.Stalled() {
 		return r, wal.BusyError("the partition is busy executing a long-running write; try again, and " +
 			"check SLOWLOG to identify that write")

@@ -3,6 +3,7 @@ package memory
 import (
 	"context"
 	"errors"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -158,6 +159,19 @@ func (l *Limiter) FullForReplay() bool { return l.atHardLimit() && l.Full() }
 // atHardLimit reports whether not even a replayed write may add data.
 func (l *Limiter) atHardLimit() bool {
 	return l.TableFull() || l.belowMinimum() || l.Usage.Data() > Ceiling(l.Usage)
+}
+
+// Headroom returns the number of bytes that small writes may add without calling Full again. It is
+// negative if the next write must do so.
+func (l *Limiter) Headroom() int64 {
+	limit := l.Usage.Limit()
+	switch {
+	case limit == 0:
+		return math.MaxInt64
+	case l.Evictor.Enabled():
+		limit += Slack(limit) // beyond this, writers help the evictor
+	}
+	return limit - l.Usage.Data()
 }
 
 // UnderPressure reports whether writes that add data must wait for the sweeper, the evictor, the

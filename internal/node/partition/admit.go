@@ -80,7 +80,7 @@ func (w standaloneWriter) admit(part *Part) error {
 		return err
 	}
 	// Without an estimate, the limiter would object only to views that have exhausted the budget.
-	if !part.Partition.admission.NeedsEstimate(part.Entry, part.Source, 1) && !w.Memory.CancelsViews() {
+	if !part.Partition.admission.NeedsEstimate(part.Entry, 1) && !w.Memory.CancelsViews() {
 		return nil
 	}
 	return w.admitMemory([]Part{*part})
@@ -100,7 +100,7 @@ func (w standaloneWriter) admitAll(parts []Part) error {
 func (w standaloneWriter) admitMemory(parts []Part) error {
 	var growth command.Growth
 	for _, part := range parts {
-		if p := part.Partition; p.admission.NeedsEstimate(part.Entry, part.Source, len(parts)) {
+		if p := part.Partition; p.admission.NeedsEstimate(part.Entry, len(parts)) {
 			p.admission.Estimate(&growth, p.Table, part.Entry)
 		}
 	}

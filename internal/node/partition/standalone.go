@@ -253,10 +253,8 @@ func (p *Partition) applyPrepared(part *Part) error {
 	}()
 	entry := part.Entry
 	p.group.Accept(entry)
-	p.group.SetSource(part.Source)
 	err := p.applyAndRecord(p.rec.Index, p.group.Term(), entry, part.Sink)
 	returned = true
-	p.group.SetSource(nil)
 	if err != nil {
 		// This node encoded the entry itself, so a failure suggests that its memory is corrupt.
 		// Continuing could spread the corruption.

@@ -69,9 +69,6 @@ type Part struct {
 	Partition *Partition
 	Entry     []byte // must not be shared, as each part has its own timestamp
 	Sink      Waiter
-	// Source, if not nil, is the request that Entry encodes. It saves a standalone node the work of
-	// decoding the entry again.
-	Source    *command.Source
 	WriteLock *WriteLock // optional; if no longer valid, the write fails with ErrCheckFailed
 	Replayed  bool       // whether a standby is replaying the write from its primary
 	// Hold, if not nil, is the writer's own hold, for which the write does not wait.

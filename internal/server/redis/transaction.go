@@ -188,10 +188,7 @@ func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 func (s *frontEnd) admitQueued(spec *command.Spec, args [][]byte) error {
 	conn := s.conn
 	r := &conn.Request
-	if !conn.RequestReusable() {
-		s.newRequest(request.Single)
-		conn.ReuseRequest()
-	}
+	s.reuseRequest()
 	*conn.Command() = request.Command{Spec: spec, Args: args}
 	r.Form = request.Queued
 	err := conn.Admit(r, false)

@@ -60,13 +60,28 @@ func (s *Subject) addToBatch(r *request.Request, out *request.Reply) {
 	s.add(r)
 }
 
+// addRun is like addToBatch for each command that a request.Runner has executed.
+func (s *Subject) addRun(commands []request.Command) {
+	for i := range commands {
+		if c := &commands[i]; s.full || (s.size > 0 && isFast(c.Spec)) {
+			s.partial = true
+		} else {
+			s.spec = c.Spec
+			s.addCommand(c)
+		}
+	}
+}
+
 // isAlwaysFast reports whether r is a single native operation, a SET or a command that is flagged
 // as fast.
 func isAlwaysFast(r *request.Request) bool {
 	if r.Form != request.Single {
 		return r.Form == request.SingleOp
 	}
-	spec := r.FirstSpec()
+	return isFast(r.FirstSpec())
+}
+
+func isFast(spec *command.Spec) bool {
 	return spec.Flags&command.FlagFast != 0 || spec.Tag == command.TagSet
 }
 

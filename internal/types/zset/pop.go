@@ -23,6 +23,7 @@ func popCommands() []*command.Spec {
 				Reach: command.ReachEnds.Always, Unbounded: command.UnboundedWithCount,
 				ReturnsData: true,
 			},
+			Execution: command.Execution{StaysOpen: true},
 		},
 		{
 			Name: "zpopmax", Like: "zpopmin",

@@ -42,6 +42,9 @@ func (l *BusyLog) SubmitPart(now int64, part *partition.Part) (uint64, error) {
 	return l.Submitter.SubmitPart(now, part)
 }
 
+// SubmitRun implements dataset.Submitter. It leaves every write to SubmitPart.
+func (*BusyLog) SubmitRun(int64, *partition.Run) (executed int, pos uint64) { return 0, 0 }
+
 // Clock is a fake clock that moves only when the test advances it.
 type Clock struct {
 	mu  sync.Mutex

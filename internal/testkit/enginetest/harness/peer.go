@@ -206,6 +206,9 @@ func (p *Peer) SubmitPart(now int64, part *partition.Part) (uint64, error) {
 	return p.SubmitAll(now, []partition.Part{*part})
 }
 
+// SubmitRun implements dataset.Submitter. A node with peers has no runs.
+func (*Peer) SubmitRun(int64, *partition.Run) (executed int, pos uint64) { return 0, 0 }
+
 // SubmitAll queues a write, which stays pending until the test calls Commit or Fail.
 func (p *Peer) SubmitAll(now int64, parts []partition.Part) (uint64, error) {
 	p.mu.Lock()
