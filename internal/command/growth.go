@@ -98,6 +98,10 @@ func (s *Spec) IsPlain(code byte, compresses bool) bool {
 	return s.Growth == nil && !(compresses && mayDecompress)
 }
 
+// smallPut is the largest value size for which it is not worth looking up the size of the value
+// being replaced.
+const smallPut = 16 << 10
+
 // Estimate returns the growth that a valid entry will cause when it is applied to t. pending is an
 // upper bound on the bytes added by the entries that will be applied before it. The caller must not
 // hold any of t's stripe locks.

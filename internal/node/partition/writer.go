@@ -4,7 +4,6 @@ import (
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
-	"github.com/prakashpandey/vegadb/internal/command"
 )
 
 // Writer executes writes to the partitions of a Set. Its main methods, SubmitPart and SubmitAll,
