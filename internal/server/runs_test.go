@@ -75,6 +75,7 @@ func TestRuns_MatchSeparateCommands(t *testing.T) {
 				c.Session.State.Batched = true // as on an event loop
 				c.Exchange(resptest.Command("CONFIG SET notify-keyspace-events", []string{events}))
 				subscriber.Exchange(resptest.Command("PSUBSCRIBE __key*:[hlxz][0-9]"))
+				h.Connect().Exchange(resptest.Command("SUBSCRIBE __keyevent@0__:expired"))
 				conns = append(conns, c)
 				subscribers = append(subscribers, subscriber)
 			}
