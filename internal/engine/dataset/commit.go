@@ -37,8 +37,8 @@ func SortParts(parts []partition.Part) {
 }
 
 // Commit submits a write to the node. Every write of the engine reaches the log through Commit,
-// except for two-phase commits (partition.Writer.Participate) and jobs that ran in place
-// (partition.Writer.SubmitApplied).
+// except for runs (partition.Writer.SubmitRun), two-phase commits (Participate) and jobs that ran in
+// place (SubmitApplied).
 //
 // On a standalone node, the entries are applied before Commit returns, and the caller must hold
 // back its replies until the log is safe up to position. In a cluster, the entry is proposed to its

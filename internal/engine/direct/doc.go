@@ -31,6 +31,9 @@
 //     the writes of a client's pipeline share one Raft entry (docs/design/replication.md). A
 //     WRITEBATCH may span several partitions, but is then atomic only within each partition.
 //
+// Most writes on a standalone node are small RESP commands. The engine collects those in a Run
+// instead, which builds the same entries and submits several of them at a time (run.go).
+//
 // The caller is responsible for checking the user's command permissions. It must pass only requests
 // in which every command either stays within one partition or, like MSET, is encoded as one op per
 // key. Applying an entry blocks all other writes to its partition, so the caller must also run any

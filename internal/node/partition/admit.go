@@ -14,10 +14,12 @@ import (
 )
 
 // This file decides whether a write may enter the log. Every write goes through its sequencer's
-// admit method, even on the fast paths, so this is the place for any new limit on a node or
-// partition. A limit that applies to both standalone and Raft partitions belongs in admitWriter. An
-// error from admit means that nothing was executed. wal.ErrBusy signals backpressure, and the
-// caller should retry shortly.
+// admit method, unless admitsInPlace has found that no limit is in force. This is therefore the place
+// for any new limit on a node or partition.
+//
+// A limit that applies to both standalone and Raft partitions belongs in admitWriter. An error from
+// admit means that nothing was executed. wal.ErrBusy signals backpressure, and the caller should
+// retry shortly.
 //
 // A check is located elsewhere only if it needs information that admit does not have. In the order
 // in which a write encounters them, those checks are:
@@ -112,7 +114,8 @@ func (w standaloneWriter) admitMemory(parts []Part) error {
 	return err
 }
 
-// admitsInPlace reports whether a request may modify a table before it is logged (see inplace.go).
+// admitsInPlace reports whether a request may modify a table before it is logged (see inplace.go),
+// or may skip admit as part of a run.
 // At this point we do not know what the request will do. It may write and need memory, so the node
 // must not be under memory pressure. It may also be read-only, so this check must not set
 // WriteLock.Wanted. If the result is false, the request falls back to the regular path, which

@@ -36,9 +36,11 @@
 //
 // # Standalone writes
 //
-// standaloneWriter.SubmitPart locks Partition.mu, calls admit, appends the entry to the log, and
-// applies it immediately (standalone.go). All of this takes microseconds. Persisting the log takes
-// much longer, so only the reply waits for it:
+// Small writes arrive as a [Run]. It locks Partition.mu only to take its place in the log, and is then
+// applied in parallel with other runs (run.go and order.go). Any other write waits for the runs in
+// flight, and keeps Partition.mu locked while standaloneWriter.SubmitPart admits, appends and applies
+// it (standalone.go). All of this takes microseconds. Persisting the log takes much longer, so only
+// the reply waits for it:
 //
 //	pos, err := writer.Submit(p, now, entry, sink)  // applies the entry and passes the results to sink
 //	log.FlushLog(pos)                               // starts persisting the log; one call covers many writes
@@ -73,7 +75,7 @@
 // Raft loop. Each partition has two locks, which other packages acquire only through methods such
 // as [Partition.Locked]:
 //
-//	mu          guards the state machine, and is held while an entry is applied
+//	mu          guards the state machine; its holder sees no entry partly applied
 //	proposing   orders Raft proposals, so that a long-running entry does not block new writes
 //
 // A partition's leadership is not guarded by any lock. The Raft state, including the role and the
@@ -95,7 +97,8 @@
 //
 // # Invariants
 //
-//   - A group's records appear in the log in index order.
+//   - A group's records appear in the log in index order, and the entries that use one key are
+//     applied in that order.
 //   - With fsync always, no reply depends on an entry that a power failure could undo. On a
 //     standalone node, replies wait until the log is durable. In a Raft group, an entry is applied
 //     only once it is durable on a majority.
