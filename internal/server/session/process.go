@@ -126,11 +126,14 @@ func (p *Process) Starting() bool { return p.HasNode() && (!p.Local.Ready() || !
 
 // ClusterVersion returns the cluster version that all nodes support, to the best of this node's
 // knowledge.
-func (p *Process) ClusterVersion() clusterversion.Version {
+func (p *Process) ClusterVersion() clusterversion.Version { return p.versionGate().Current() }
+
+// versionGate returns the cluster's gate, or nil on a single node.
+func (p *Process) versionGate() *clusterversion.Gate {
 	if !p.HasProxy() {
-		return clusterversion.Newest
+		return nil
 	}
-	return p.Cluster.Version().Current()
+	return p.Cluster.Version()
 }
 
 // AwaitSafe blocks until the log is safe up to position, so that replies that depend on that

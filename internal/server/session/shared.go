@@ -46,10 +46,11 @@ func NewShared(o Options, redisVersion string) *Shared {
 	s.Admin = Admin{process: p, connections: &s.Connections, access: &s.Access, stats: &s.Stats}
 	s.Scripts = script.New(script.Options{
 		Version: redisVersion, MaxMemory: script.DefaultMaxMemory, IdleVMs: script.Concurrency(),
-		Buffers:      s.Buffers,
-		CacheBytes:   func() int { return script.CodeBytes(s.Buffers.Base()) },
-		CacheChanged: s.Buffers.Add,
-		Flushes:      s.ScriptFlushes,
+		Buffers:        s.Buffers,
+		CacheBytes:     func() int { return script.CodeBytes(s.Buffers.Base()) },
+		CacheChanged:   s.Buffers.Add,
+		Flushes:        s.ScriptFlushes,
+		ClusterVersion: s.versionGate,
 	})
 	s.proxies = proxy.Proxy{
 		Cluster: o.Cluster, Commands: s.Commands, Live: s.Live, Scripts: s.Scripts, Limits: s.Limits,
