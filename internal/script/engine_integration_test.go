@@ -39,8 +39,7 @@ func TestMemory_IsBounded(t *testing.T) {
 	}
 }
 
-// An array of 200,000 elements exceeds arrayLimit and continues in the hash part, but must still
-// behave as one list. The script's edits leave the numbers 1 to 199,999, which take 1,288,887 bytes
+// The script's edits leave the numbers 1 to 199,999, which take 1,288,887 bytes
 // when joined with commas.
 func TestRun_LongArraysKeepTheirLength(t *testing.T) {
 	source := `local t = {} for i = 1, 200000 do t[#t + 1] = i end

@@ -1,6 +1,8 @@
 package script
 
 import (
+	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -114,5 +116,36 @@ func TestQuota_IsChargedForEachRun(t *testing.T) {
 	// The empty loop costs one instruction per iteration, plus a few to start and return.
 	if used := 1000 - quota.Steps; err != nil || used < 100 || used > 130 {
 		t.Errorf("Run returned %v after %d steps, want nil after 100 to 130 steps", err, used)
+	}
+}
+
+// Each return from the long function refunds nearly all of its code. The refunds must not add up to
+// a time in which the script cannot be stopped.
+func TestRun_RefundsDoNotPostponeAStop(t *testing.T) {
+	e := New(Options{})
+	s := load(t, e, `local function f(n)
+			if n == 0 then redis.log(0, 'deepest') return end
+			if f(n - 1) == nil then return end `+strings.Repeat("n = n + 1 ", 5000)+`end
+		f(1000)
+		for i = 1, 1e6 do end
+		return 'finished'`)
+	var cause error
+	err := e.Run(&resp.Writer{Proto: 2}, s, Input{
+		Log:     func(int, string) { cause = ErrKilled },
+		Stopped: func() error { return cause },
+	})
+	if !errors.Is(err, ErrKilled) {
+		t.Errorf("Run returned %v, want ErrKilled", err)
+	}
+}
+
+func TestRun_AGoPanicAbortsTheScript(t *testing.T) {
+	e := New(Options{})
+	calls := 0
+	err := e.Run(&resp.Writer{Proto: 2}, load(t, e, "xpcall(function() redis.call('A') end, redis.call) redis.call('B')"),
+		Input{Call: func([]byte, int, [][]byte) []byte { calls++; panic("bug") }})
+	if _, stopped := err.(*StopError); !stopped || calls != 1 || e.machines.Load() != 0 {
+		t.Errorf("Run returned %v after %d calls and kept %d machines, want a StopError, 1 and 0",
+			err, calls, e.machines.Load())
 	}
 }

@@ -20,18 +20,18 @@ func (g *generator) checkOldRegisters(register int) {
 }
 
 // oldFieldRegisters returns the additional registers that the old compiler holds while it evaluates
-// a keyed field of a constructor. It keeps all the fields of a short constructor in registers.
-func oldFieldRegisters(field, fields, at int) int {
-	if fields <= 12 && at < 64 {
-		return 2*field + 1
+// a keyed field of a constructor. Below register 64, it keeps up to 12 fields in pairs of registers.
+func (g *generator) oldFieldRegisters(field, fields, at int) int {
+	if fields > 12 {
+		return 1
 	}
-	return 1
+	return max(min(2*field+1, 64+2*12-at-g.oldRegisters), 1)
 }
 
-// checkOldJump is called for each jump. The old compiler needs up to four instructions for one of
+// checkOldJump is called for each jump. The old compiler needs up to five instructions for one of
 // ours, and g.oldInstructions more for the upvalues of nested functions.
 func (g *generator) checkOldJump(offset int) {
-	if 4*(max(offset, -offset)+1)+g.oldInstructions > oldMaxJump {
+	if 5*(max(offset, -offset)+1)+g.oldInstructions > oldMaxJump {
 		g.chunk.needsV7 = true
 	}
 }
