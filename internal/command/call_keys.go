@@ -215,7 +215,7 @@ func (c *Call) PutWithEvent(key []byte, kind uint8, value []byte, expireAt int64
 	c.discardOpen(key)
 	s, h, found := c.data.Find(key, &c.entry)
 	if Expired(expireAt, c.Now) {
-		s.Delete(h, key)
+		s.Remove(h, key, c.versionOf(key))
 		c.wrote = true
 		if found {
 			c.Notify(key, kind, "del", true)
@@ -305,7 +305,7 @@ func (c *Call) Delete(key []byte) bool { return c.remove(key, "del") }
 func (c *Call) remove(key []byte, event string) bool {
 	c.discardOpen(key)
 	s, h, found := c.data.Find(key, &c.entry)
-	s.Delete(h, key) // also removes an expired entry
+	s.Remove(h, key, c.versionOf(key)) // also removes an expired entry
 	if found {
 		c.Notify(key, c.entry.Kind, event, true)
 	}

@@ -20,36 +20,3 @@ func Unconditional(entry []byte) bool {
 	// An op starts with its code and flags. Only the flags that concern expiry are allowed.
 	return ops[0] == opPut && OpFlags(ops[1])&^(hasExpiry|KeepTTL) == 0
 }
-
-// MayRemove reports whether applying an entry could remove a key. It is conservative: it returns
-// true for an invalid entry, and for any entry that calls a command.
-func MayRemove(entry []byte) bool {
-	h, ops, err := decodeHeader(entry)
-	if err != nil || StepsBack(entry) {
-		// The entry moves the log's clock backward after a clock correction, which removes the keys
-		// that have already expired.
-		return true
-	}
-	if h.count == 1 && len(ops) >= 2 && ops[0] == opPut && OpFlags(ops[1])&hasExpiry == 0 {
-		return false // a plain put, which is the most common write
-	}
-	if len(ops) > 0 && ops[0] == opCall {
-		return true // assume that it might, to avoid decoding the arguments
-	}
-	var o op
-	for range h.count {
-		if ops, err = o.decode(ops); err != nil {
-			return true
-		}
-		switch o.code {
-		case opDelete, opExpire, opFlush, opSwap, opCall:
-			return true
-		case opPut, opIncr, opStore, opTake:
-			// Writing a value that has already expired deletes the key.
-			if Expired(o.expireAt, h.timestamp) {
-				return true
-			}
-		}
-	}
-	return false
-}

@@ -370,7 +370,7 @@ func dependsOn(n *Node, key string) uint64 {
 	if s.Find(h, []byte(key), &e) || e.ExpireAt != 0 {
 		return p.Found(e.Version)
 	}
-	return p.Missing()
+	return p.Missing(h)
 }
 
 // An fsync does not cover writes that arrive after it has started, so they must wait for the next

@@ -388,8 +388,7 @@ func (x *executor) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, 
 //
 // It also advances the reply's log position, because a reply must not be sent until the write that
 // it reflects is durable. If the table contains an entry, even an expired one, that is the write
-// that created the entry. If the key is absent, it is the latest write that could have removed the
-// key.
+// that created the entry. If the key is absent, it is the write that removed the key.
 func (x *executor) lookUp(at dataset.KeyLocation, key []byte, e *store.Entry) (found bool) {
 	out := x.out
 	e.ExpireAt = 0
@@ -399,7 +398,7 @@ func (x *executor) lookUp(at dataset.KeyLocation, key []byte, e *store.Entry) (f
 	if found || e.ExpireAt != 0 {
 		out.Position = max(out.Position, at.Partition.Found(e.Version))
 	} else {
-		out.Position = max(out.Position, at.Partition.Missing())
+		out.Position = max(out.Position, at.Partition.Missing(at.Hash))
 	}
 	if found && at.Partition.ExpiryInDoubt(e, x.now) {
 		x.sealOrStop(at.Partition)

@@ -3,49 +3,36 @@ package partition
 import (
 	"math/rand/v2"
 	"testing"
-
-	"github.com/prakashpandey/vegadb/internal/command"
 )
 
 // Before replying to a read, the node waits until the log is safe up to the position of the write
-// that the read observed. Found(version) returns that position for a key that exists, Missing
-// returns the position of the last deletion, and Latest returns the position of the last write.
+// that the read observed. Found(version) returns that position for a key that exists, and Latest
+// returns the position of the last write.
 //
-// The test records entries 8 through 99, each at ten times its index, and makes every seventh entry
-// a deletion. Found may return a later position than necessary, but never an earlier one, and it
-// must be exact for recent entries.
+// The test records entries 8 through 299 in runs of four, each at ten times its last index. Found may
+// return a later position than necessary, but never an earlier one, and it must be exact for recent
+// entries.
 func TestPositions_EachReadDependsOnTheWriteThatItSees(t *testing.T) {
 	var p Partition
-	entry := map[bool][]byte{
-		false: command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}),
-		true:  command.AppendDelete(command.Begin(nil), []byte("k"), command.DeleteOp{}),
+	if p.Found(7) != 0 || p.Latest() != 0 {
+		t.Errorf("before any write: Found(7) = %d, Latest() = %d; want 0", p.Found(7), p.Latest())
 	}
-	if p.Found(7) != 0 || p.Missing() != 0 || p.Latest() != 0 {
-		t.Errorf("before any write: Found(7) = %d, Missing() = %d, Latest() = %d; want all 0",
-			p.Found(7), p.Missing(), p.Latest())
-	}
-	lastDeletePos := uint64(0)
-	for index := uint64(8); index < 100; index++ {
+	for index := uint64(11); index < 300; index += 4 {
 		pos := 10 * index
-		isDelete := index%7 == 0
-		p.positions.record(index, pos, entry[isDelete], safeUpTo(0))
-		if isDelete {
-			lastDeletePos = pos
-		}
+		p.positions.record(index-3, index, pos, safeUpTo(0))
 		for version := uint64(1); version <= index; version++ {
 			// Versions below 8 precede the first recorded entry, so there is nothing to wait for.
 			minPos := uint64(0)
 			if version >= 8 {
-				minPos = 10 * version
+				minPos = 10 * (version | 3)
 			}
-			if got := p.Found(version); got < minPos || (index-version < recentPositions && got != minPos) {
+			if got := p.Found(version); got < minPos || (index-version < 4*recentPositions && got != minPos) {
 				t.Fatalf("Found(%d) after entry %d = %d, want at least %d (exactly, for a recent entry)",
 					version, index, got, minPos)
 			}
 		}
-		if p.Missing() != lastDeletePos || p.Latest() != pos {
-			t.Fatalf("after entry %d: Missing() = %d, Latest() = %d; want %d, %d",
-				index, p.Missing(), p.Latest(), lastDeletePos, pos)
+		if p.Latest() != pos {
+			t.Fatalf("after entry %d: Latest() = %d, want %d", index, p.Latest(), pos)
 		}
 	}
 }
@@ -58,7 +45,6 @@ func (s safeUpTo) Safe(pos uint64) bool { return pos <= uint64(s) }
 // The log follows the writes at a varying distance. A read must wait for every entry that is not safe,
 // and must not wait for an entry that has been safe for a while, however many newer ones are not.
 func TestPositions_OldEntriesDoNotWaitForASlowLog(t *testing.T) {
-	entry := command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{})
 	for seed := range uint64(20) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		maxLag := 1 + random.Uint64N(100)
@@ -66,7 +52,7 @@ func TestPositions_OldEntriesDoNotWaitForASlowLog(t *testing.T) {
 		var log safeUpTo // each entry's position equals its index
 		for index := uint64(1); index < 500; index++ {
 			log = max(log, safeUpTo(index-min(index, 1+random.Uint64N(maxLag)/8+maxLag)))
-			p.positions.record(index, index, entry, log)
+			p.positions.record(index, index, index, log)
 			for version := uint64(1); version <= index; version++ {
 				isOld := index-version > 3*(maxLag+recentPositions)
 				if waits := !log.Safe(p.Found(version)); (waits && isOld) || (!waits && !log.Safe(version)) {

@@ -111,9 +111,7 @@ func (w *Writer) orderRun(r *Run, now int64) (pos uint64, err error) {
 		if pos, err = log.wal.Append(r.pointers[:len(r.Entries)]...); err != nil {
 			return 0, err
 		}
-		for i := range r.Entries {
-			p.positions.record(first+uint64(i), pos, r.Entries[i].Bytes, log)
-		}
+		p.positions.record(first, last, pos, log)
 	}
 	p.group.BeginRun(len(r.Entries), r.Entries[0].Bytes)
 	if mayTakeLong {

@@ -114,7 +114,7 @@ func (w standaloneWriter) append(part *Part, now int64) (pos uint64, err error) 
 		if err != nil {
 			return 0, err
 		}
-		p.positions.record(p.rec.Index, pos, part.Entry, w.Log)
+		p.positions.record(p.rec.Index, p.rec.Index, pos, w.Log)
 	}
 	return pos, nil
 }
@@ -193,7 +193,7 @@ func (w standaloneWriter) appendAll(parts []Part) (pos uint64, err error) {
 		record.Payload = nil // do not retain the caller's buffer
 		// Record all positions before a reader can see any of the parts.
 		if log.wal != nil && err == nil {
-			parts[i].Partition.positions.record(record.Index, pos, parts[i].Entry, log)
+			parts[i].Partition.positions.record(record.Index, record.Index, pos, log)
 		}
 	}
 	if err == nil {
