@@ -149,6 +149,7 @@ func (p *player) startOlderRelease(dir string) {
 	p.sh(operator, "make install")
 	// All users have the password that connect sends, so skip the block that generates passwords.
 	p.sh(operator, "for user in shop ops backup prometheus; do echo secret > $user.password; done")
+	p.sh(operator, "chmod 600 *.password")
 	p.sh(operator, p.script("cat > users.acl"))
 	settings, err := os.ReadFile(filepath.Join(dir, "packaging/vega-server-cluster.conf"))
 	p.w.must(err)
