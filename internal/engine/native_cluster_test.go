@@ -68,9 +68,9 @@ func TestNative_ReadsWaitForReadIndex(t *testing.T) {
 			t.Errorf("%s after its deadline returned %+v, want TIMEOUT", name, r)
 		}
 	}
-	if !c.Session.Idle() || c.CopiedBytes() != 0 || h.Server.Stats.InFlight.Load() != 0 {
+	if !c.Session.Idle() || c.CopiedBytes() != 0 || h.Server.Stats.InFlight() != 0 {
 		t.Errorf("after all reads: idle = %v, %d bytes held, %d requests in flight; want true, 0, 0",
-			c.Session.Idle(), c.CopiedBytes(), h.Server.Stats.InFlight.Load())
+			c.Session.Idle(), c.CopiedBytes(), h.Server.Stats.InFlight())
 	}
 }
 

@@ -65,9 +65,9 @@ func TestReadBarrier_IsSharedByTheReadsOfAPipeline(t *testing.T) {
 		want := slices.Repeat([]any{"\x00", nil, []any{nil, nil}, -1}, 25)
 		resptest.Check(t, c.Ready(), append(want, "-ERR wrong number of arguments for 'get' command")...)
 		wantReadBarriers(p, t)
-		if !c.Session.Idle() || h.Server.Stats.InFlight.Load() != 0 {
+		if !c.Session.Idle() || h.Server.Stats.InFlight() != 0 {
 			t.Errorf("after all replies: idle = %v with %d requests in flight, want true and 0",
-				c.Session.Idle(), h.Server.Stats.InFlight.Load())
+				c.Session.Idle(), h.Server.Stats.InFlight())
 		}
 	}
 }

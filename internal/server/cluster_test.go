@@ -138,10 +138,10 @@ func TestCluster_WaitingReadsCannotCauseUnboundedOutput(t *testing.T) {
 			drained += out
 		}
 		conn.Session.Resume()
-		if !conn.Session.Idle() || conn.Session.Queue.Head != nil || h.Server.Stats.InFlight.Load() != 0 {
+		if !conn.Session.Idle() || conn.Session.Queue.Head != nil || h.Server.Stats.InFlight() != 0 {
 			t.Errorf("%s: after draining, %d replies are pending, Paused = %v and %d requests are in "+
 				"flight; want an idle session", name, conn.Session.Queue.Open,
-				conn.Session.Paused(), h.Server.Stats.InFlight.Load())
+				conn.Session.Paused(), h.Server.Stats.InFlight())
 		}
 	}
 }

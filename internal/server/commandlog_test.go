@@ -171,7 +171,7 @@ func TestInfo_KeySizesMatchRedis(t *testing.T) {
 func TestInfo_IncludesFieldsUsedByExportersAndLibraries(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	c := h.Connect()
-	set := &h.Server.Stats.Counters.Commands[h.Server.Commands.Find("set").ID]
+	set := &h.Server.Stats.Counters.Loop(0).Commands[h.Server.Commands.Find("set").ID]
 	// Record 98 calls of 10µs, 2 calls of 1ms and 900 untimed calls, for a total of 2,980µs.
 	// Percentiles are estimated from histogram buckets, so they are approximate.
 	set.Add(98, 10*time.Microsecond)

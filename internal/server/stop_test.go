@@ -186,7 +186,7 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 				write(t, conn, input)
 				suite.Eventually(t, "the reads are waiting", func() bool {
 					reads, _ := p.Waiting()
-					return reads > 0 && (name == "resp" || h.Server.Stats.InFlight.Load() == gets)
+					return reads > 0 && (name == "resp" || h.Server.Stats.InFlight() == gets)
 				})
 				grant := func() {
 					for reads, _ := p.Waiting(); reads > 0; reads-- { // one barrier per chunk of input
@@ -200,7 +200,7 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 						if name == "resp" { // RESP reads wait in the input buffer
 							return h.Server.Buffers.Leased() > 0
 						}
-						return h.Server.Stats.InFlight.Load() < gets && h.Server.Stats.InFlight.Load() > 0
+						return h.Server.Stats.InFlight() < gets && h.Server.Stats.InFlight() > 0
 					})
 				}
 				conn.SetLinger(0)
@@ -209,7 +209,7 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 					grant() // input that has already arrived is still executed
 					return len(h.Server.Connections.Open()) == 0
 				})
-				suite.Eventually(t, name+": nothing is in flight", func() bool { return h.Server.Stats.InFlight.Load() == 0 })
+				suite.Eventually(t, name+": nothing is in flight", func() bool { return h.Server.Stats.InFlight() == 0 })
 			}
 		}
 	})

@@ -573,7 +573,7 @@ func processSettings(c *Server) []*Setting {
 		},
 		{
 			Name: "io-threads", Redis: "io-threads", Example: "4",
-			Help:  "Number of event loops that serve connections. Use 0 for half the number of CPUs",
+			Help:  "Number of event loops that serve connections. Use 0 for most of the CPUs, up to 32",
 			value: intValue(&c.IOThreads, 0, 1024),
 		},
 		{

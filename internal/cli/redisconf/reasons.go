@@ -98,7 +98,7 @@ var unneeded = []struct{ reason, names string }{
 		oom-score-adj-values pidfile proc-title-template server-cpulist server_cpulist set-proc-title
 		socket-mark-id supervised syslog-facility syslog-ident`},
 	{"the log does not contain values", "hide-user-data-from-log"},
-	{"by default, half of the CPUs serve connections (io-threads)", `
+	{"by default, most of the CPUs serve connections (io-threads)", `
 		io-threads io-threads-always-active io-threads-do-reads`},
 	{"a slow script does not block other clients", "busy-reply-threshold lua-time-limit"},
 	{"the system limit applies (net.core.somaxconn)", "tcp-backlog"},

@@ -132,6 +132,9 @@ func (b *readBarrier) mustWait() bool {
 // renew prepares for a read after the barrier has completed, and returns the barrier's error, if
 // any. The data is recent enough at this point, but the node may have lost its leadership while
 // waiting, and a snapshot may now be replacing the replica's data. To let endRead detect that,
+// Loop tells BeginRead on which event loop to count the read.
+func (b *readBarrier) Loop() int { return b.reader.state.Loop }
+
 // renew begins a new read at the Local level.
 func (b *readBarrier) renew() error {
 	if b.err == nil && b.grant.Wait && !b.used {
@@ -169,7 +172,7 @@ func (b *readBarrier) endRead(slots *ring.Table) error {
 	// BeginRead counted only the first read, so later reads are counted here.
 	isFirst := !b.used
 	if !isFirst {
-		b.partition.CountRead(b.level, b.grant)
+		b.partition.CountRead(b.Loop(), b.level, b.grant)
 	}
 	b.used = true
 	var err error

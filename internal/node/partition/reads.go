@@ -124,20 +124,25 @@ func (r *Reader) BeginRead(p *Partition, level wire.Consistency, arg uint64, w R
 		grant, err = r.beginRead(p, level, arg, w)
 	}
 	if w != nil && err == nil {
-		p.CountRead(level, grant)
+		loop := 0
+		if onLoop, ok := w.(interface{ Loop() int }); ok {
+			loop = onLoop.Loop()
+		}
+		p.CountRead(loop, level, grant)
 	}
 	return grant, err
 }
 
-// CountRead adds a read to the statistics. BeginRead does this automatically, so other callers need
-// it only for a read that shares another read's grant.
-func (p *Partition) CountRead(level wire.Consistency, grant ReadGrant) {
-	p.reads.byLevel[level].Add(1)
+// CountRead adds a read on the given event loop to the statistics. BeginRead does this automatically,
+// so other callers need it only for a read that shares another read's grant.
+func (p *Partition) CountRead(loop int, level wire.Consistency, grant ReadGrant) {
+	counters := &p.set.reads[loop%len(p.set.reads)]
+	counters.byLevel[level].Add(1)
 	switch {
 	case grant.Wait:
-		p.reads.waited.Add(1)
+		counters.waited.Add(1)
 	case grant.Level == wire.Lease:
-		p.reads.leaseHits.Add(1)
+		counters.leaseHits.Add(1)
 	}
 }
 
@@ -194,7 +199,7 @@ func (r *Reader) EndRead(p *Partition, g ReadGrant) error {
 	if p.raft.End(g) {
 		return nil
 	}
-	p.reads.revoked.Add(1)
+	p.set.reads[0].revoked.Add(1)
 	return r.leaderOr(p, ErrNotHere)
 }
 
@@ -308,10 +313,9 @@ func (p *Partition) BoundRemovals() {
 	}
 }
 
-// readCounters holds one partition's contribution to stats.Reads.
+// readCounters holds one event loop's contribution to stats.Reads.
 type readCounters struct {
-	// The padding keeps these frequently written counters off the cache lines of frequently read
-	// fields.
+	// The padding keeps these frequently written counters off the cache lines of other fields.
 	_ [64]byte
 
 	byLevel                    [wire.Local + 1]atomic.Uint64
@@ -319,13 +323,16 @@ type readCounters struct {
 	atFollower                 atomic.Uint64
 }
 
-// AddReadStats adds p's read counters to s. s.ByLevel must not be nil.
-func (p *Partition) AddReadStats(s *stats.Reads) {
-	for level := wire.Linearizable; level <= wire.Local; level++ {
-		s.ByLevel[level.Name()] += p.reads.byLevel[level].Load()
+// AddReadStats adds the node's read counters to sum. sum.ByLevel must not be nil.
+func (s *Set) AddReadStats(sum *stats.Reads) {
+	for i := range s.reads {
+		counters := &s.reads[i]
+		for level := wire.Linearizable; level <= wire.Local; level++ {
+			sum.ByLevel[level.Name()] += counters.byLevel[level].Load()
+		}
+		sum.LeaseHits += counters.leaseHits.Load()
+		sum.AtFollower += counters.atFollower.Load()
+		sum.Waited += counters.waited.Load()
+		sum.Withdrawn += counters.revoked.Load()
 	}
-	s.LeaseHits += p.reads.leaseHits.Load()
-	s.AtFollower += p.reads.atFollower.Load()
-	s.Waited += p.reads.waited.Load()
-	s.Withdrawn += p.reads.revoked.Load()
 }

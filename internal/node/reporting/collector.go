@@ -184,9 +184,9 @@ func (c *Collector) clusterStats() *stats.Cluster {
 	s.Snapshots.Dropped = k.Lost.Dropped.Load()
 	s.Snapshots.Replaced = k.Lost.Replaced.Load()
 	s.Reads.ByLevel = map[string]uint64{}
+	c.Partitions.AddReadStats(&s.Reads)
 	for _, p := range c.Partitions.Present() {
 		s.Partitions.Total++
-		p.AddReadStats(&s.Reads)
 		if ready {
 			p.Locked(func(g *statemachine.Group) { s.Sessions += int64(g.Sessions()) })
 		}

@@ -118,7 +118,7 @@ func (b *CommandTally) PerCommand(elapsed time.Duration) time.Duration {
 
 // End finishes the batch and adds its counts to the shared counters. Every call is recorded with
 // the given latency.
-func (b *CommandTally) End(c *Counters, latency time.Duration) {
+func (b *CommandTally) End(c *LoopCounters, latency time.Duration) {
 	b.flush(latency)
 	b.calls = 0
 	b.Began = time.Time{}
@@ -126,7 +126,7 @@ func (b *CommandTally) End(c *Counters, latency time.Duration) {
 }
 
 // EndReads adds only the hits and misses to c, and resets them.
-func (b *CommandTally) EndReads(c *Counters) {
+func (b *CommandTally) EndReads(c *LoopCounters) {
 	if b.Hits > 0 {
 		c.Hits.Add(b.Hits)
 	}

@@ -8,13 +8,12 @@ import (
 )
 
 // Calls holds the call count, error count and latency histogram for one Redis command or native
-// operation. It is safe for concurrent use.
+// operation on one event loop. It is safe for concurrent use.
 type Calls struct {
-	name                 string
+	command              *commandErrors // shared by all loops
 	calls, errors, nanos atomic.Uint64
 	untimed              atomic.Uint64 // calls without a measured latency
 	buckets              [latencyBuckets]atomic.Uint64
-	texts                errorTexts
 
 	// Usage counts only the calls from this server's own clients, and only while package top measures.
 	Usage Usage
@@ -45,38 +44,41 @@ func (c *Calls) Add(calls uint64, latency time.Duration) {
 // counted separately, and for requests that were rejected before execution.
 func (c *Calls) Fail(errors uint64) { c.errors.Add(errors) }
 
-// Reset sets all counters to zero.
-func (c *Calls) Reset() {
+func (c *Calls) reset() {
 	c.calls.Store(0)
 	c.errors.Store(0)
 	c.nanos.Store(0)
 	c.untimed.Store(0)
-	c.texts.reset()
 	for i := range c.buckets {
 		c.buckets[i].Store(0)
 	}
 }
 
 // Name returns the name of the command, such as "get", "config|set" or "native.PUT".
-func (c *Calls) Name() string { return c.name }
+func (c *Calls) Name() string { return c.command.name }
 
-// Stats returns a snapshot of the counters. called is false if there have been no calls and no
-// errors.
-func (c *Calls) Stats() (st stats.Command, called bool) {
-	st = stats.Command{Name: c.name, Calls: c.calls.Load(), Errors: c.errors.Load()}
-	if st.Calls == 0 && st.Errors == 0 {
-		return st, false
+// addTo adds the counters to st. It leaves st unchanged if there have been no calls and no errors.
+func (c *Calls) addTo(st *stats.Command) {
+	calls := c.calls.Load()
+	errors := c.errors.Load()
+	if calls == 0 && errors == 0 {
+		return
 	}
-	st.Latency.BoundsSeconds = LatencyBounds()
-	st.Latency.SumSeconds = time.Duration(c.nanos.Load()).Seconds()
+	if st.Name == "" {
+		st.Name = c.Name()
+		st.Latency = stats.Histogram{BoundsSeconds: LatencyBounds(), Counts: make([]uint64, latencyBuckets)}
+	}
+	st.Calls += calls
+	st.Errors += errors
+	st.Latency.SumSeconds += time.Duration(c.nanos.Load()).Seconds()
 	for i := range latencyBuckets {
-		st.Latency.Counts = append(st.Latency.Counts, c.buckets[i].Load())
+		st.Latency.Counts[i] += c.buckets[i].Load()
 	}
-	st.Untimed = c.untimed.Load()
 	// The exported metric for the number of calls is the histogram's total, so it must include the
 	// untimed calls.
-	st.Latency.Counts[0] += st.Untimed
-	return st, true
+	untimed := c.untimed.Load()
+	st.Untimed += untimed
+	st.Latency.Counts[0] += untimed
 }
 
 // latencyBuckets is the number of buckets in a latency histogram. The upper bounds grow by a factor

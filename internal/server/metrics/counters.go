@@ -18,37 +18,72 @@ type Counters struct {
 	Accepted     atomic.Uint64
 	Connections  [Protocols]atomic.Int64 // currently open
 	Closed       [CloseReasons]atomic.Uint64
-	BytesIn      atomic.Uint64
-	BytesOut     atomic.Uint64
 	AuthFailures atomic.Uint64
 	AuthLockouts atomic.Uint64
-	Hits, Misses atomic.Uint64 // keys that reads did and did not find
-	Commands     []Calls       // indexed by Spec.ID
-	Native       [256]Calls    // indexed by wire.Op
 	ErrorCodes   ErrorCodes
+
+	commands []*commandErrors // the commands, followed by the native operations
+
+	mu    sync.Mutex
+	loops []*LoopCounters // guarded by mu; only appended to
 }
 
-// Init sets the start time and creates the counters for every command in table and every native
-// operation.
+// LoopCounters holds the counters that every request updates. Each event loop has its own, so that
+// the loops do not compete for their cache lines. It is safe for concurrent use.
+type LoopCounters struct {
+	*Counters
+	Commands []Calls // indexed by Spec.ID
+	Native   []Calls // indexed by wire.Op
+	calls    []Calls // both of the above, in the order of Counters.commands
+
+	BytesIn, BytesOut atomic.Uint64
+	Hits, Misses      atomic.Uint64 // keys that reads did and did not find
+	InFlight          atomic.Int64  // requests whose replies are not in an output buffer yet
+
+	_ [128]byte // separates the counters from those of the next loop
+}
+
+const nativeOps = 256
+
+// Init sets the start time, and names every command in table and every native operation.
 func (c *Counters) Init(table *command.Table, now time.Time) {
 	c.StartedAt = now
-	c.Commands = make([]Calls, table.MaxID()+1)
-	for id := range c.Commands {
-		c.Commands[id].name = table.ByID(uint16(id)).FullName()
+	for id := range table.MaxID() + 1 {
+		c.commands = append(c.commands, &commandErrors{name: table.ByID(uint16(id)).FullName()})
 	}
-	for op := range c.Native {
-		c.Native[op].name = "native." + wire.Op(op).Name()
+	for op := range nativeOps {
+		c.commands = append(c.commands, &commandErrors{name: "native." + wire.Op(op).Name()})
 	}
 }
 
-// eachCommand calls f with the counters of every command and every native operation.
-func (c *Counters) eachCommand(f func(*Calls)) {
-	for i := range c.Commands {
-		f(&c.Commands[i])
+// Loop returns the counters of the event loop with the given number.
+func (c *Counters) Loop(number int) *LoopCounters {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for len(c.loops) <= number {
+		calls := make([]Calls, len(c.commands))
+		for i := range calls {
+			calls[i].command = c.commands[i]
+		}
+		n := len(calls) - nativeOps
+		loop := &LoopCounters{Counters: c, Commands: calls[:n], Native: calls[n:], calls: calls}
+		c.loops = append(c.loops, loop)
 	}
-	for i := range c.Native {
-		f(&c.Native[i])
+	return c.loops[number]
+}
+
+func (c *Counters) allLoops() []*LoopCounters {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.loops
+}
+
+// InFlight returns the number of requests whose replies are not in an output buffer yet.
+func (c *Counters) InFlight() (n int64) {
+	for _, l := range c.allLoops() {
+		n += l.InFlight.Load()
 	}
+	return n
 }
 
 // Stats holds the server's statistics for INFO, the admin API and metrics.
@@ -67,30 +102,46 @@ func (c *Counters) Stats() Stats {
 	out := Stats{StartedAt: c.StartedAt, Server: stats.Server{
 		Accepted: c.Accepted.Load(), AuthFailures: c.AuthFailures.Load(), AuthLockouts: c.AuthLockouts.Load(),
 		Connections: map[string]int64{}, Closed: map[string]uint64{},
-		ReceivedBytes: c.BytesIn.Load(), SentBytes: c.BytesOut.Load(),
-		Hits: c.Hits.Load(), Misses: c.Misses.Load(),
 	}}
+	loops := c.allLoops()
+	for _, l := range loops {
+		out.ReceivedBytes += l.BytesIn.Load()
+		out.SentBytes += l.BytesOut.Load()
+		out.Hits += l.Hits.Load()
+		out.Misses += l.Misses.Load()
+	}
 	for p := range Protocols {
 		out.Connections[p.String()] = c.Connections[p].Load()
 	}
 	for r := ClosedByPeer; r < CloseReasons; r++ {
 		out.Closed[r.String()] = c.Closed[r].Load()
 	}
-	c.eachCommand(func(calls *Calls) {
-		if st, called := calls.Stats(); called {
+	for i := range c.commands {
+		var st stats.Command
+		for _, l := range loops {
+			l.calls[i].addTo(&st)
+		}
+		if st.Name != "" {
 			out.Calls += st.Calls
 			out.Commands = append(out.Commands, st)
 		}
-	})
+	}
 	return out
 }
 
 // Reset clears the counters covered by CONFIG RESETSTAT.
 func (c *Counters) Reset() {
 	c.ErrorCodes.reset()
-	c.Hits.Store(0)
-	c.Misses.Store(0)
-	c.eachCommand((*Calls).Reset)
+	for _, command := range c.commands {
+		command.reset()
+	}
+	for _, l := range c.allLoops() {
+		l.Hits.Store(0)
+		l.Misses.Store(0)
+		for i := range l.calls {
+			l.calls[i].reset()
+		}
+	}
 }
 
 // Rates holds the recent command and network throughput, as shown by INFO.
@@ -112,10 +163,14 @@ func (r *Rates) Update(c *Counters) {
 	if seconds < rateInterval.Seconds() {
 		return
 	}
-	var calls uint64
-	c.eachCommand(func(command *Calls) { calls += command.calls.Load() })
-	in := c.BytesIn.Load()
-	out := c.BytesOut.Load()
+	var calls, in, out uint64
+	for _, l := range c.allLoops() {
+		in += l.BytesIn.Load()
+		out += l.BytesOut.Load()
+		for i := range l.calls {
+			calls += l.calls[i].calls.Load()
+		}
+	}
 	if !r.at.IsZero() && calls >= r.calls { // the count drops after CONFIG RESETSTAT
 		r.Calls.Store(int64(float64(calls-r.calls) / seconds))
 		r.KBIn.Store(int64(float64(in-r.in) / 1024 / seconds))

@@ -2,7 +2,8 @@
 // large commands, and traces. The front ends record into it, and INFO, the admin API and
 // the console read from it. It does not depend on sessions or on the server.
 //
-// A command that is executed on its own updates the shared counters directly:
+// The connections of one event loop share a LoopCounters, and a reader adds up those of all loops. A
+// command that is executed on its own updates the shared counters directly:
 //
 //	counters.Commands[spec.ID].Observe(took, failed)
 //	counters.Hits.Add(1)

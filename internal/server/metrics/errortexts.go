@@ -23,13 +23,14 @@ type ErrorText struct {
 	At      int64  `json:"t"`     // latest occurrence, in Unix ms
 }
 
-// errorTexts holds the most recent distinct error messages for one command.
-type errorTexts struct {
+// commandErrors holds the name of a command and its most recent distinct error messages.
+type commandErrors struct {
+	name   string
 	mu     sync.Mutex
 	latest []ErrorText // guarded by mu; oldest first
 }
 
-func (e *errorTexts) reset() {
+func (e *commandErrors) reset() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.latest = nil
@@ -41,7 +42,7 @@ func (e *errorTexts) reset() {
 func (c *Calls) RecordError(reply []byte) {
 	text := bytes.TrimPrefix(reply[:min(len(reply), maxErrorTextBytes)], []byte("-"))
 	text, _, _ = bytes.Cut(text, []byte("\r"))
-	e := &c.texts
+	e := c.command
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	// A known message keeps its count and moves to the end of the list, which makes it the newest.
@@ -50,7 +51,7 @@ func (c *Calls) RecordError(reply []byte) {
 		entry = e.latest[i]
 		e.latest = slices.Delete(e.latest, i, i+1)
 	} else {
-		entry = ErrorText{Command: c.name, Text: string(text)}
+		entry = ErrorText{Command: e.name, Text: string(text)}
 	}
 	if len(e.latest) == errorTextsPerCommand {
 		e.latest = slices.Delete(e.latest, 0, 1)
@@ -62,11 +63,11 @@ func (c *Calls) RecordError(reply []byte) {
 
 // ErrorTexts returns the recent error messages of all commands, newest first.
 func (c *Counters) ErrorTexts() (all []ErrorText) {
-	c.eachCommand(func(calls *Calls) {
-		calls.texts.mu.Lock()
-		defer calls.texts.mu.Unlock()
-		all = append(all, calls.texts.latest...)
-	})
+	for _, command := range c.commands {
+		command.mu.Lock()
+		all = append(all, command.latest...)
+		command.mu.Unlock()
+	}
 	slices.SortStableFunc(all, func(a, b ErrorText) int { return cmp.Compare(b.At, a.At) })
 	return all
 }

@@ -43,26 +43,34 @@ func (u *Usage) add(calls, errors uint64, latency time.Duration) {
 }
 
 // Take returns the counts, not yet divided by any period, and resets them.
-func (u *Usage) Take() wire.Load {
-	l := wire.Load{
-		Calls:      float64(u.calls.Swap(0)),
-		Errors:     float64(u.errors.Swap(0)),
-		Timed:      float64(u.timed.Swap(0)),
-		MaxLatency: time.Duration(u.maxNanos.Swap(0)).Seconds(),
-	}
-	total := time.Duration(u.nanos.Swap(0)).Seconds()
+func (u *Usage) Take() (l wire.Load) {
+	u.moveTo(&l)
+	return l
+}
+
+// moveTo adds the counts to l, and resets them.
+func (u *Usage) moveTo(l *wire.Load) {
+	total := l.Latency*l.Timed + time.Duration(u.nanos.Swap(0)).Seconds()
+	l.Calls += float64(u.calls.Swap(0))
+	l.Errors += float64(u.errors.Swap(0))
+	l.Timed += float64(u.timed.Swap(0))
+	l.MaxLatency = max(l.MaxLatency, time.Duration(u.maxNanos.Swap(0)).Seconds())
 	if l.Timed > 0 {
 		l.Latency = total / l.Timed
 	}
-	return l
 }
 
 // TakeUsage returns the Usage of every command that clients have sent since the last call.
 func (c *Counters) TakeUsage() (commands []wire.TopCommand) {
-	c.eachCommand(func(calls *Calls) {
-		if load := calls.Usage.Take(); load.Calls+load.Errors > 0 {
-			commands = append(commands, wire.TopCommand{Name: calls.name, Load: load})
+	loops := c.allLoops()
+	for i, command := range c.commands {
+		var load wire.Load
+		for _, l := range loops {
+			l.calls[i].Usage.moveTo(&load)
 		}
-	})
+		if load.Calls+load.Errors > 0 {
+			commands = append(commands, wire.TopCommand{Name: command.name, Load: load})
+		}
+	}
 	return commands
 }

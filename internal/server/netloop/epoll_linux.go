@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,6 +47,7 @@ type loopDriver struct {
 
 // loop is one event loop. Its fields are confined to the loop's goroutine unless noted otherwise.
 type loop struct {
+	number   int // index in driver.loops
 	driver   *loopDriver
 	opts     *Options
 	epoll    int
@@ -97,14 +97,11 @@ const (
 )
 
 func newLoopDriver(o Options, threads int) Driver {
-	// By default, leave half of the CPUs for the log, snapshots, the garbage collector and the
-	// kernel's network stack.
-	threads = cmp.Or(threads, max(1, runtime.GOMAXPROCS(0)/2))
 	d := &loopDriver{rejecter: newRejecter(&o)}
 	opts := o.withDefaults()
-	for range threads {
+	for number := range cmp.Or(threads, DefaultLoops()) {
 		l := &loop{
-			driver: d, opts: opts, epoll: -1, wakeup: -1, listener: -1, started: time.Now(),
+			number: number, driver: d, opts: opts, epoll: -1, wakeup: -1, listener: -1, started: time.Now(),
 			conns: make(map[int32]*conn), lingering: make(map[int32]*lingeringSocket), in: make([]byte, loopReadBytes),
 		}
 		if o.TLS != nil {
@@ -117,11 +114,13 @@ func newLoopDriver(o Options, threads int) Driver {
 	return d
 }
 
-// IsBatched reports whether s belongs to an event loop. Its session may then leave work for
-// Host.EndBatch, which the sessions of one iteration share.
-func IsBatched(s Socket) bool {
-	_, ok := s.(*conn)
-	return ok
+// LoopOf returns the number of the event loop that s belongs to, if there is one. Its session may then
+// leave work for Host.EndBatch, which the sessions of one iteration share.
+func LoopOf(s Socket) (number int, ok bool) {
+	if c, ok := s.(*conn); ok {
+		return c.loop.number, true
+	}
+	return 0, false
 }
 
 // Start implements Driver.

@@ -8,5 +8,5 @@ package netloop
 // each connection, so that argument is ignored.
 func newLoopDriver(o Options, _ int) Driver { return NewStreams(o) }
 
-// IsBatched reports whether s belongs to an event loop, which is possible only on Linux.
-func IsBatched(Socket) bool { return false }
+// LoopOf returns the number of the event loop that s belongs to. Only Linux has event loops.
+func LoopOf(Socket) (number int, ok bool) { return 0, false }

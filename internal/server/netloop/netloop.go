@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -59,7 +60,7 @@ type Options struct {
 
 // New returns the best driver for the platform. It uses event loops on Linux if o.Network is the
 // operating system's network, and Streams otherwise. threads is the number of event loops. Zero
-// means half the number of CPUs.
+// means DefaultLoops.
 func New(o Options, threads int) Driver {
 	if o.Network != network.OS() {
 		return NewStreams(o)
@@ -83,7 +84,7 @@ type Host interface {
 	// or forwarded by other goroutines.
 	Background() (loading, perRequest bool)
 	// EndBatch is called by an event loop once it has passed the input of all ready connections to
-	// their sessions, before it sends their replies. See IsBatched.
+	// their sessions, before it sends their replies. See LoopOf.
 	EndBatch()
 }
 
@@ -119,3 +120,12 @@ func (noLog) FlushLog(uint64) error            { return nil }
 func (noLog) NotifyDurable(_ uint64, f func()) { f() }
 func (noLog) SyncHere() bool                   { return true }
 func (noLog) SyncTime() time.Duration          { return 0 }
+
+// DefaultLoops returns the default number of event loops. It leaves a quarter of the CPUs, and at
+// least two, for the log's writer, the Raft loop, snapshots and the garbage collector. More than 32
+// loops would mostly wait for each other, because a node has at most 64 lock stripes.
+func DefaultLoops() int {
+	const maxLoops = 32
+	cpus := runtime.GOMAXPROCS(0)
+	return min(max(cpus-max(cpus/4, 2), 1), maxLoops)
+}

@@ -23,7 +23,8 @@ func TestClose_FreesBuffersWhileSessionIsReachable(t *testing.T) {
 	}
 	// Build a minimal session with a buffer in each of the four places that can hold one.
 	s := &Session{Shared: &Shared{Process: Process{Buffers: budget.New(func() int64 { return 1 << 20 })}}}
-	s.Meter.Counts = new(metrics.Counters)
+	s.Meter.Counts = new(metrics.LoopCounters)
+	s.Meter.Traffic = s.Meter.Counts
 	s.Memory.session = s
 	s.Account.Open(s.Shared.Buffers)
 	s.Out.Buf = allocate("the output")

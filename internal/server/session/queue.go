@@ -120,7 +120,7 @@ func (s *Session) beginPending(w *PendingReply) {
 	w.parent = s.Meter.Parent
 	w.Charge(s.Memory.request + pendingReplyBytes)
 	s.Queue.Open++
-	s.Shared.Stats.InFlight.Add(1)
+	s.Meter.Traffic.InFlight.Add(1)
 }
 
 // InBackground runs work on a new goroutine, so that it does not block other connections, and
@@ -192,7 +192,7 @@ func (s *Session) endPending(w *PendingReply) {
 	q.QueuedBytes -= w.queuedBytes
 	q.parked -= w.parked
 	s.switched = s.switched && q.Open > 0
-	s.Shared.Stats.InFlight.Add(-1)
+	s.Meter.Traffic.InFlight.Add(-1)
 	w.Charge(-w.cost)
 	if w.lease.Active() {
 		w.lease.Close()

@@ -74,7 +74,7 @@ func (s *Shared) RunReaper() {
 		s.ReapAll(s.NowMs())
 		s.Messaging.CheckLeaders()
 		s.Stats.Rates.Update(&s.Stats.Counters)
-		if s.Stats.InFlight.Load() > s.Stats.CountBlocked() {
+		if s.Stats.InFlight() > s.Stats.CountBlocked() {
 			s.Schedule.Touch() // a long request is running in the background
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/netloop"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
@@ -120,8 +121,16 @@ func (s *Shared) newSession(l Link, from, to netip.AddrPort, traffic *metrics.Co
 	ses.Meter.session = ses
 	ses.Messages.session = ses
 	ses.FrontEnd = s.NewRESP(ses)
-	ses.Meter.Counts = &s.Stats.Counters
-	ses.Meter.Traffic = traffic
+	// Connections that have their own goroutines are spread over a few sets of counters.
+	ses.State.Loop = int(ses.ID % uint64(netloop.DefaultLoops()))
+	if c, ok := l.(*Connection); ok {
+		if loop, ok := netloop.LoopOf(c.Socket); ok {
+			ses.State.Loop = loop
+			ses.State.Batched = true
+		}
+	}
+	ses.Meter.Counts = s.Stats.Counters.Loop(ses.State.Loop)
+	ses.Meter.Traffic = traffic.Loop(ses.State.Loop)
 	if s.Engine != nil {
 		ses.Engine = s.Engine.Connect(backendClient{ses})
 		ses.Backend = loadingBackend{shared: s}

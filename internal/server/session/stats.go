@@ -26,7 +26,6 @@ type Stats struct {
 	HotKeySampler    keysample.Sampler
 	tracer           *metrics.Tracer // nil if tracing is disabled
 	sampler          top.Sampler
-	InFlight         atomic.Int64 // requests whose replies are not in an output buffer yet
 	PlainClients     atomic.Int64 // non-TLS connections allowed by tls-optional
 	BlockedClients   atomic.Int64 // RESP clients that are waiting for keys
 }
@@ -63,10 +62,13 @@ func (s *Stats) Snapshot() metrics.Stats {
 	// s.InFlight counts every request that has no reply yet. Blocked commands, such as BLPOP, and
 	// watches, which stream key changes to a client, stay pending by design, so they are not
 	// reported as work in progress.
-	st.InFlight = s.InFlight.Load() - st.Blocked - st.Watching
+	st.InFlight = s.InFlight() - st.Blocked - st.Watching
 	st.SlowCommands = s.SlowLog.Count()
 	return st
 }
+
+// InFlight returns the number of requests whose replies are not in an output buffer yet.
+func (s *Stats) InFlight() int64 { return s.Counters.InFlight() + s.internalCounters.InFlight() }
 
 // CountBlocked returns the number of clients that are blocked waiting for keys. RESP clients wait
 // in their connections and are counted in s.BlockedClients, while clients of the native binary

@@ -23,10 +23,10 @@ type Meter struct {
 	session *Session
 	Batch   metrics.CommandTally
 	Subject Subject // scripts and keys of the current batch
-	Counts  *metrics.Counters
+	Counts  *metrics.LoopCounters
 	// Traffic counts the connection itself, its bytes and its native operations. It differs from
 	// Counts when the peer is a forwarding node, because that node has already counted them.
-	Traffic *metrics.Counters
+	Traffic *metrics.LoopCounters
 	Parent  *metrics.Parent // the client's trace for these commands, or nil
 	// Waited is how long the current commands waited for their read barriers, which confirm that
 	// the node's data is recent enough to read. It is included in their latency.
@@ -111,7 +111,7 @@ func (m *Meter) trace(c metrics.Traced) {
 
 // ServesClient reports whether the session belongs to a real client, as opposed to the console or a
 // forwarding node.
-func (m *Meter) ServesClient() bool { return m.Traffic == &m.session.Shared.Stats.Counters }
+func (m *Meter) ServesClient() bool { return m.Traffic.Counters == &m.session.Shared.Stats.Counters }
 
 // describe returns the slow log entry for a number of calls. Bundles, and requests that other nodes
 // have forwarded, are counted as "native.COMMAND", so describe prefers the name of the wrapped

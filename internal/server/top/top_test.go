@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // A fakeServer holds a Sampler and the connections that it measures.
@@ -42,6 +43,7 @@ func TestMerge_CountsEveryRequestOnceForItsClient(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			servers := []*fakeServer{{}, {}, {}}
 			for _, s := range servers {
+				s.counters.Init(types.Table(), time.Now())
 				s.connect("0").Account.Count(nil, 7, 0, time.Hour) // predates the measuring
 				s.sample()
 			}
@@ -56,7 +58,7 @@ func TestMerge_CountsEveryRequestOnceForItsClient(t *testing.T) {
 					i := r.IntN(len(s.open))
 					calls := 1 + r.Uint64N(50)
 					latency := time.Duration(1+r.IntN(1000)) * time.Microsecond
-					s.open[i].Account.Count(&s.counters.Native[0], calls, 0, latency)
+					s.open[i].Account.Count(&s.counters.Loop(i % 2).Native[0], calls, 0, latency)
 					s.open[i].In += 100
 					w := want[s.open[i].Group.Name]
 					w.calls += float64(calls)

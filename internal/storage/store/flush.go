@@ -102,7 +102,7 @@ func (t *Table) ClearDatabaseLocked(db int) {
 		total += d.liveEntries()
 		inDatabase += d.countOf(db).Entries
 	}
-	t.CountChanges(inDatabase)
+	t.CountChanges(0, inDatabase)
 	switch inDatabase {
 	case 0:
 	case total:
