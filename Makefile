@@ -218,7 +218,7 @@ check: lint test-race test-race-core ## Run lint, the race detector, the tests w
 	$(TEST) -tags simulator ./sim/seeded ./sim/runner ./lab/...
 	$(MAKE) sim SEEDS=200 WORKERS=2 ARGS="-tags invariants -from 1"
 
-# With 16 CPUs, a server runs eight event loops and uses larger pools. -count=1 is needed because the
+# With 16 CPUs, a server runs twelve event loops and uses larger pools. -count=1 is needed because the
 # test cache ignores GOMAXPROCS, and -p 2 limits the number of parallel test processes.
 .PHONY: test-many-cpus
 test-many-cpus: ## Check that the results of some integration tests do not depend on the number of CPUs.
@@ -493,6 +493,11 @@ bench-regression: ## Compare the CPU time of the working tree with that of the l
 .PHONY: bench-cluster
 bench-cluster: ## Run only the three-node benchmarks of bench-peers.
 	$(MAKE) bench-peers ROWS=quorum-writes,linearizable-reads,limiter,queue,blocked-workers,pipelined-writes,pipelined-reads,follower
+
+.PHONY: bench-cores
+bench-cores: ## Measure how one node scales with this machine's cores, beside Redis and Valkey
+## with I/O threads.
+	$(MAKE) bench-peers ROWS='cores-*'
 
 .PHONY: bench-guide
 bench-guide: ## Regenerate the results and charts in docs/performance.md and the README.

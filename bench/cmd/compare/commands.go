@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +27,7 @@ type commands struct {
 	connections, pipeline int
 	port                  port
 	latency               bool // also report the p99 latency
+	serverCPUs            int  // see setup.cpus
 }
 
 const valueBytes = 64
@@ -105,6 +107,12 @@ func (c commands) send(ctx context.Context, b *bench, s *side, requests int, fla
 	ctx, cancel := context.WithTimeout(ctx, b.roundTime+5*time.Minute)
 	defer cancel()
 	program := []string{valkeyRelease.installDir(b.dir) + "/bin/valkey-benchmark"}
+	if c.serverCPUs > 0 {
+		program = append(onCPUs(c.serverCPUs, runtime.NumCPU()), program...)
+		if threads := min(runtime.NumCPU()-c.serverCPUs, c.connections); threads > 1 {
+			program = append(program, "--threads", fmt.Sprint(threads))
+		}
+	}
 	args := fmt.Sprintf("-u redis://%s -c %d -P %d -n %d -r %d -d %d --csv -- %s",
 		s.addrs[c.port], c.connections, c.pipeline, requests, c.keyspace, cmp.Or(c.size, valueBytes), c.text)
 	out, err := output(ctx, slices.Concat(program, flags, strings.Fields(args))...)

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -55,7 +56,7 @@ type round func() ([]sample, error)
 // allRows returns all rows, in the order in which their results are printed.
 func allRows() []row {
 	return slices.Concat(guideRows(), oneNodeRows(), scriptRows(), []row{typesRow()}, clusterRows(),
-		pipelineRows(), []row{sweepRow()})
+		pipelineRows(), coreRows(), []row{sweepRow()})
 }
 
 const (
@@ -91,6 +92,26 @@ func oneNodeRows() []row {
 		nativeRow("native", 1000, 1),
 		nativeRow("native-batch", 16, 100),
 	}
+}
+
+// coreRows returns the rows that give one server 1, 2, 4 and so on, up to half of the machine's CPUs.
+func coreRows() (rows []row) {
+	for cpus := 1; cpus <= runtime.NumCPU()/2; cpus *= 2 {
+		r := row{name: fmt.Sprint("cores-", cpus), setup: setup{cpus: cpus}}
+		for _, pipeline := range []int{1, 32} {
+			for _, text := range []string{getKey, setKey, "HSET hash:__rand_int__ field __data__"} {
+				c := commands{
+					text: text, fill: setKey, keyspace: 1_000_000, connections: 32 * cpus, pipeline: pipeline,
+					serverCPUs: cpus,
+				}
+				name, _, _ := strings.Cut(text, " ")
+				desc := fmt.Sprintf("%s, %d connections, pipeline %d, in memory", name, c.connections, pipeline)
+				r.tests = append(r.tests, test{desc, c.load})
+			}
+		}
+		rows = append(rows, r)
+	}
+	return rows
 }
 
 // typesRow returns a row that covers the common commands of each data type. Each read test uses the

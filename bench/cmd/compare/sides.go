@@ -49,12 +49,15 @@ type setup struct {
 	// oneCPU confines all servers to the same CPU. A virtual machine's CPUs can differ in speed by a
 	// third at the same moment, and a server that runs on one thread tends to stay on one of them.
 	oneCPU bool
+	// cpus, if not 0, confines each server to the first cpus CPUs and gives it as many I/O threads.
+	// The load generator uses the remaining CPUs.
+	cpus int
 }
 
 const linkDelay = time.Millisecond
 
-// prefix returns the wrapper command, if any, that lowers a server's priority or confines it to one
-// CPU.
+// prefix returns the wrapper command, if any, that lowers a server's priority or confines it to some
+// CPUs.
 func (u setup) prefix() []string {
 	if u.yielding {
 		return strings.Fields("nice -n 15 chrt --batch 0")
@@ -63,7 +66,15 @@ func (u setup) prefix() []string {
 		// With a single processor, the Go runtime and the server would take other paths than usual.
 		return strings.Fields("env GOMAXPROCS=2 taskset --cpu-list 0")
 	}
+	if u.cpus > 0 {
+		return onCPUs(0, u.cpus)
+	}
 	return nil
+}
+
+// onCPUs returns the wrapper command that confines a program to the CPUs in the range [from, to).
+func onCPUs(from, to int) []string {
+	return []string{"taskset", "--cpu-list", fmt.Sprint(from, "-", to-1)}
 }
 
 // port selects the server that receives the load.
@@ -259,6 +270,9 @@ func (b *bench) vega(name, program string, flags ...string) product {
 		if u.readLevel != "" {
 			o.Args = append(o.Args, "--read-consistency="+u.readLevel)
 		}
+		if u.cpus > 0 {
+			o.Args = append(o.Args, fmt.Sprint("--io-threads=", u.cpus))
+		}
 		o.Args = append(o.Args, flags...)
 		if u.distant {
 			o.Network = clustertest.Proxied
@@ -387,6 +401,9 @@ func (b *bench) redis(r release) product {
 				"--save", "", "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0")
 			if u.fsync != "" {
 				d.Command = append(d.Command, "--appendonly", "yes", "--appendfsync", u.fsync)
+			}
+			if u.cpus > 0 {
+				d.Command = append(d.Command, "--io-threads", fmt.Sprint(u.cpus))
 			}
 			port := primary.Port
 			if u.distant {
