@@ -25,7 +25,7 @@ func (c *conn) reserveReply(r *request.Request, out *request.Reply) bool {
 		return true
 	}
 	e := c.engine
-	need := min(e.estimateReply(r), int(e.Live.Current().OutputLimit))
+	need := min(e.estimateReply(r, 0), int(e.Live.Current().OutputLimit))
 	// The estimate cannot see the values that earlier commands are about to write. Such requests must
 	// not deepen an overdraft.
 	if (c.pending > 0 || r.Form == request.Transaction) && e.Buffers.Above(100, 0) {
@@ -64,8 +64,9 @@ func (c *conn) wasExecuted(r *request.Request) bool {
 
 // estimateReply estimates the size of the stored values that a write will return. For example,
 // "SPOP key 10" on a set of 100 members and 5000 bytes is estimated at 500 bytes. The sizes come from
-// this node's replicas, so scripts and keys without a local replica count as zero.
-func (e *Engine) estimateReply(r *request.Request) (bytes int) {
+// this node's replicas, so scripts and keys without a local replica count as zero. ahead is the
+// number of commands that a run executes before r, and whose effects the keys do not show yet.
+func (e *Engine) estimateReply(r *request.Request, ahead int) (bytes int) {
 	for i := range r.Ops {
 		if op := &r.Ops[i]; op.ReturnsOld() {
 			bytes += e.bytesReturned(op.Key, nil)
@@ -87,6 +88,7 @@ func (e *Engine) estimateReply(r *request.Request) (bytes int) {
 			continue
 		}
 		wanted := selectionOf(c)
+		wanted.ahead = ahead
 		for key := range keys.All {
 			n := e.bytesReturned(key, &wanted)
 			bytes += n
@@ -148,6 +150,14 @@ func (e *Engine) bytesReturned(key []byte, c *selection) int {
 		for i := range measured {
 			bytes += command.ElementBytes(elements.At(first + i))
 		}
+		// Earlier commands may have removed those elements. If they were the same pops, the next is known.
+		if c.ahead > 0 {
+			next := min(c.ahead*count, elements.Len()-1)
+			if c.fromEnd {
+				next = elements.Len() - 1 - next
+			}
+			bytes = max(bytes, measured*max(average, command.ElementBytes(elements.At(next))))
+		}
 		count -= measured
 	}
 	return bytes + count*average
@@ -176,6 +186,7 @@ type selection struct {
 	count    int  // the argument after COUNT, or the command's default; 0 if there is neither
 	trailing int  // the last argument if it is a count, as in "LPOP key 10", and otherwise 1
 	fromEnd  bool // see popsLast
+	ahead    int  // see estimateReply
 }
 
 func selectionOf(c *request.Command) selection {

@@ -1,0 +1,102 @@
+package engine_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+// These tests check that runs respect the limits on memory as separate commands do.
+
+// connectForRuns opens a node with one partition, and connects to it as an event loop does. If separately
+// is true, the node declines all runs, and send passes it one command at a time.
+func connectForRuns(
+	t *testing.T, separately bool, settings func(*config.Server),
+) (c *harness.Conn, send func(lines ...string)) {
+	h := harness.New(t, harness.Options{Settings: func(c *config.Server) {
+		c.Partitions = 1
+		settings(c)
+	}})
+	encode := resptest.Commands
+	if separately {
+		h.InjectBusyLog()
+		encode = resptest.Inline
+	}
+	c = h.Connect()
+	c.Session.State.Batched = true
+	return c, func(lines ...string) { c.Session.Input([]byte(encode(lines...))) }
+}
+
+// The client does not read, so its replies pile up until the session pauses.
+func TestRuns_BufferNoMoreRepliesThanSeparateCommands(t *testing.T) {
+	const size = 256 << 10
+	repeat := func(lines ...string) []string { return slices.Repeat(lines, 60/len(lines)) }
+	for name, pipeline := range map[string][]string{
+		"strings":                repeat("GETEX large"),
+		"transactions":           repeat("MULTI", "INCR n", "GET large", "EXEC"),
+		"pops":                   repeat("RPOP list"),
+		"pops after a small one": repeat("LPOP list"),
+		"pops of a few outliers": repeat("LPOP skewed"),
+		"moves after a trim":     append([]string{"LTRIM list 1 -1"}, repeat("LMOVE list list LEFT LEFT")...),
+		"a renamed string":       append([]string{"RENAME large other"}, repeat("GETEX other")...),
+	} {
+		var buffered [2]int64
+		for i, separately := range []bool{false, true} {
+			c, send := connectForRuns(t, separately, func(*config.Server) {})
+			c.SetLarge("large", size)
+			c.Want(1, "RPUSH list small")
+			c.Want(1, "RPUSH skewed small")
+			for range 12 {
+				c.Do("RPUSH", "list", strings.Repeat("x", size))
+				c.Do("RPUSH", "skewed", strings.Repeat("x", size))
+			}
+			c.Do("RPUSH skewed" + strings.Repeat(" small", 50_000))
+			send(pipeline...)
+			charged := c.Harness.Server.Buffers.Used()
+			buffered[i] = int64(c.Discard())
+			if charged < buffered[i]-size {
+				t.Errorf("%s: %d bytes of replies are charged to buffer-limit as %d", name, buffered[i], charged)
+			}
+		}
+		if buffered[0] > buffered[1]+size {
+			t.Errorf("%s: runs have buffered %d bytes, and separate commands %d", name, buffered[0], buffered[1])
+		}
+	}
+}
+
+func TestRuns_ExceedTheMemoryLimitNoMoreThanSeparateCommands(t *testing.T) {
+	const limit = 1 << 20
+	const inaccuracy = 4 * (4 << 10) // each of the four stripes reports its size in steps
+	value := strings.Repeat("x", 480)
+	for _, eviction := range []string{"noeviction", "allkeys-lru"} {
+		for _, write := range []string{"SET k%d %s", "RPUSH k%d %s", "MULTI;XADD k%d * f %s;EXEC"} {
+			var peak [2]int64
+			for i, separately := range []bool{false, true} {
+				c, send := connectForRuns(t, separately, func(c *config.Server) { c.MemoryLimit = limit })
+				limiter := c.Harness.Node.PartitionSet().Limiter
+				limiter.Evictor.SetEviction(eviction)
+				rejected := false
+				for first := 0; first < 3*limit/len(value); first += 64 {
+					var lines []string
+					for key := first; key < first+64; key++ {
+						lines = append(lines, strings.Split(fmt.Sprintf(write, key, value), ";")...)
+					}
+					send(lines...)
+					peak[i] = max(peak[i], limiter.Usage.Data())
+					rejected = strings.Contains(c.Pushed(), "-OOM") || rejected
+				}
+				if rejected != (eviction == "noeviction") {
+					t.Errorf("%s, %s: some write was rejected: %v", eviction, write, rejected)
+				}
+			}
+			if peak[0] > peak[1]+inaccuracy {
+				t.Errorf("%s, %s: the data reached %d bytes with runs, and %d without", eviction, write, peak[0], peak[1])
+			}
+		}
+	}
+}
