@@ -203,6 +203,7 @@
 //	              disconnected. Bursts, leader transfers and splits disconnect nobody (workload_events.go).
 //	pipelines     Writes, transactions and scripts that are pipelined to a client port take effect once
 //	              and in order. If a request with an unknown outcome did not take effect, no later one does.
+//	runs          Pipelines that overtake each other on a standalone node change each key in log order.
 //	small-buffers Requests with large replies take effect once and in order although they are rejected and
 //	              wait for memory, no popped element is lost, and no server holds memory for them afterward.
 //	logins        A node that is starting accepts the current password, and never accepts a replaced

@@ -26,6 +26,7 @@ const (
 	featureBursts       = "bursts"  // with pubsub or rolling, sends large messages through small buffers
 	featureEvents       = "events"  // also enables keyspace events on the nodes
 	featurePipelines    = "pipelines"
+	featureRuns         = "runs"   // takes effect only if the cluster starts with one node
 	featureLogins       = "logins" // also gives each node a users file
 	featureExpiry       = "expiry"
 	featureRenewals     = "renewals" // large requests whose keys expire while they run
@@ -98,4 +99,5 @@ var workloadFeatures = []feature{
 	{featureSmallBuffers, 5, "large,idle-workers,full-memory,outgrown,short-memory,nearly-full,cache,retention,bursts"},
 	// A power failure must not undo a write, and the bursts of events need memory and disk space.
 	{featureEvents, 4, "everysec,never,cache,retention,full-memory,outgrown,short-memory,nearly-full,small-buffers"},
+	{featureRuns, 1, "cache,retention,full-memory,outgrown,short-memory,nearly-full"},
 }

@@ -8,6 +8,7 @@ import (
 	"hash"
 	"hash/fnv"
 	"maps"
+	"math/rand/v2"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -40,6 +41,8 @@ type replicaChecker struct {
 	// duration returns how long a replica takes to apply an entry. If it is nil, entries are
 	// applied instantly. See long_entries.go.
 	duration func(entry []byte) time.Duration
+	// preemptions is nil unless runs are delayed.
+	preemptions *rand.Rand
 }
 
 // seenEntry summarizes the entry that the first replica applied at an index, for comparison with
@@ -175,6 +178,14 @@ func (v *replicaChecker) Advances(g *statemachine.Group, index, _ uint64, conf *
 	o.entry.results = cmp.Or(o.entry.results, o.hash.Sum64())
 	if o.entry.results != o.hash.Sum64() {
 		v.w.fail("the entry at index %d of group %d produced different results on two replicas", index, g.ID())
+	}
+}
+
+// Preempt implements statemachine.Observer. It delays some runs, so that those of other connections
+// overtake them, as they do on a node with several event loops.
+func (v *replicaChecker) Preempt() {
+	if r := v.preemptions; r != nil && r.IntN(4) == 0 {
+		time.Sleep(upTo(r, time.Millisecond))
 	}
 }
 

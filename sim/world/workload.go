@@ -83,6 +83,10 @@ func (w *World) startWorkloads(ctx context.Context) {
 			start(newKeyspaceEvents(w))
 		case featurePipelines:
 			start(&pipelines{w: w})
+		case featureRuns:
+			if w.cfg.Nodes == 1 {
+				start(&runs{w: w, pushed: map[string][]pushedAt{}})
+			}
 		case featureSmallBuffers:
 			start(&largeReplies{w: w})
 		case featureLogins:

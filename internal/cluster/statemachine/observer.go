@@ -21,3 +21,6 @@ const simulated = false
 // entry as applied.
 func applies(*Group, *store.Table, uint64, uint64, []byte, command.Sink) command.Sink { return nil }
 func advances(*Group, uint64, uint64, *raftgroup.Configuration)                       {}
+
+// Preempt lets a simulation, which switches goroutines only when they block, interleave runs.
+func Preempt() {}

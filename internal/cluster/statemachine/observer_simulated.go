@@ -20,6 +20,8 @@ type Observer interface {
 	// Advances is called whenever a group marks an entry as applied, including entries that carry
 	// no data. conf is the group's new configuration, or nil if it has not changed.
 	Advances(g *Group, index, term uint64, conf *raftgroup.Configuration)
+	// Preempt is called wherever a run may be overtaken by one on another core. It may block.
+	Preempt()
 }
 
 // simulated enables the calls to applies and advances in Group.Apply and Group.Advance.
@@ -40,5 +42,12 @@ func applies(g *Group, t *store.Table, index, term uint64, entry []byte, sink co
 func advances(g *Group, index, term uint64, conf *raftgroup.Configuration) {
 	if SimObserver != nil {
 		SimObserver.Advances(g, index, term, conf)
+	}
+}
+
+// Preempt forwards to SimObserver, if it is set.
+func Preempt() {
+	if SimObserver != nil {
+		SimObserver.Preempt()
 	}
 }

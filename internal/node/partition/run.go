@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/prakashpandey/vegadb/internal/base/panics"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -155,6 +156,7 @@ func (r *Run) apply(first uint64, now int64) runOutcome {
 			for ; len(conflicts) > 0 && conflicts[0].key < e.KeysEnd; conflicts = conflicts[1:] {
 				conflicts[0].earlier.await()
 			}
+			statemachine.Preempt()
 			table.LockMask(stripes)
 			locked = stripes
 		}
@@ -166,5 +168,6 @@ func (r *Run) apply(first uint64, now int64) runOutcome {
 	}
 	outcome.changed = a.EndSeries()
 	table.UnlockMask(locked)
+	statemachine.Preempt()
 	return outcome
 }
