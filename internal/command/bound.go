@@ -15,7 +15,7 @@ import (
 // replicas. It must therefore never be below the true cost, which
 // TestBound_IsNeverBelowTheTrueCost checks for all commands. See docs/design/scripts.md.
 
-// Reach describes which part of its values a write can return or count as work.
+// Reach describes which part of its values a command can return or count as work.
 type Reach uint8
 
 // The count of ReachEnds and ReachAny is 1 unless one of the last two arguments is a larger integer.
@@ -27,6 +27,7 @@ const (
 	ReachRange           // removes a range, at no more than one step per element, and returns none of it
 	ReachFloat           // stores and returns floating-point numbers, which can have thousands of digits
 	ReachPath            // parses a path, and may scan all of its values in order to follow it
+	ReachWhole           // only reads, and visits and returns each element of its value at most once
 	ReachUnbounded       // has no useful bound, even if it needs no limits on its own
 )
 
@@ -146,6 +147,11 @@ func (b *costBound) add(o *op, maxValue int64) bool {
 	case ReachRange:
 		b.work += b.elementsOf(o) + b.added
 		b.removedAny = true
+	case ReachWhole:
+		// The overhead is doubled to allow for a hash field's value, or the text of a score.
+		elements := b.elementsOf(o) + b.added
+		bytes := b.sizes.ValueBytes(o.args[1]) + b.added + elements*2*ElementOverhead
+		b.addEstimate(bytes, elements+bytes/BytesPerStep)
 	case ReachFloat:
 		b.reply += floatBytes
 		b.work += floatBytes / BytesPerStep

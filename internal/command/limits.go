@@ -343,6 +343,9 @@ func (s *Spec) NeedsOwnRecord(args [][]byte) bool {
 	return keys.Len() > 1
 }
 
+// ReadsWhole reports whether the command is a long read whose cost is bounded by the size of its value.
+func (s *Spec) ReadsWhole(args [][]byte) bool { return s.Reach != nil && s.Reach(args) == ReachWhole }
+
 // IsLongRead reports whether the command is a read that can do more work than the size of its
 // arguments and reply suggests, or that can return an unbounded number of elements. For example,
 // LRANGE is a long read and HMGET is not.

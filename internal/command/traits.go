@@ -137,5 +137,5 @@ func (s *Spec) deriveFitsRun() {
 	usesKeys := (s.Kind == KindRead || s.Kind == KindWrite) && s.FirstKey == 1 && s.FindPatterns == nil
 	// The front end rewrites MOVE, and writes administrative commands to the audit log.
 	isSpecial := s.Wait != nil || s.Role != RoleOnData || s.Tag == TagMove || s.Access == AccessAdmin
-	s.fitsRun = usesKeys && !isSpecial && s.Growth == nil
+	s.fitsRun = usesKeys && !isSpecial
 }

@@ -123,6 +123,9 @@ func (e *Engine) bytesReturned(key []byte, c *selection) int {
 	if c == nil {
 		return 0
 	}
+	if c.Spec.IsLongRead() {
+		return int(entry.Bytes())
+	}
 	var elements store.Collection
 	elements.View(&entry)
 	count := min(c.countFor(entry.Kind), elements.Len())

@@ -34,10 +34,10 @@ func TestBound_IsNeverBelowTheTrueCost(t *testing.T) {
 		keys := skewedValues(x, r)
 		all := workRequests(t, x, 1+r.IntN(80))
 		x.W.Proto = 2 + r.IntN(2)
-		// A long read never becomes part of an entry.
+		// Other long reads never become part of an entry.
 		all = slices.DeleteFunc(all, func(args [][]byte) bool {
 			spec, err := x.Commands.Resolve(args)
-			return err != nil || spec.IsLongRead() || spec.Flags&command.FlagNoMulti != 0
+			return err != nil || (spec.IsLongRead() && !spec.ReadsWhole(args)) || spec.Flags&command.FlagNoMulti != 0
 		})
 		changed := keys
 		for _, first := range all {

@@ -171,13 +171,16 @@ func (r *Run) addKey(key []byte, hint request.Hint) bool {
 func (r *Run) addOp(t target, spec *command.Spec, args [][]byte) bool {
 	start := len(r.entry)
 	entry, err := r.needs.appendOp(r.entry, spec, args, r.request.Now, r.out.W.Proto)
-	// SPOP with a count needs a block of its own in the change log, because its effect can be huge.
-	if err != nil || (spec.UsesRandom && r.needs.growth) {
+	if err != nil {
 		return false
 	}
 	r.entry = entry
 	r.targets = append(r.targets, t)
-	return spec.IsPlain(entry[start], r.writer.data.Memory.Compresses())
+	// The effect of SPOP with a count, unlike its request, can be huge.
+	if !spec.IsPlain(entry[start], r.writer.data.Memory.Compresses()) || (spec.UsesRandom && r.needs.growth) {
+		r.run.Serial = true
+	}
+	return true
 }
 
 // Submit executes the entries that have been added, and empties r. It returns the end of the executed
@@ -205,6 +208,7 @@ func (r *Run) Submit() (end int) {
 	run.Keys = run.Keys[:0]
 	run.Hashes = run.Hashes[:0]
 	run.Partition = nil
+	run.Serial = false
 	r.targets = r.targets[:0]
 	r.ends = r.ends[:0]
 	r.used = 0

@@ -18,14 +18,16 @@ const RunKeys = 64
 // writes. The writes share only their admission, timestamp, locks and log append. Different runs
 // are applied in parallel; see order.go.
 //
-// The entries must not have sessions or checks, and must not add more data than the memory limit's
-// slack. A Run can be reused.
+// The entries must not have sessions or checks. A Run can be reused.
 type Run struct {
 	Partition *Partition
 	Entries   []RunEntry
 	Keys      [][]byte // of all entries, in order
 	Hashes    []uint64 // of Keys, in the partition's table
 	Sink      Waiter   // receives the results of all entries, in order
+	// Serial must be set unless the entries add no more data than the memory limit's slack, and have
+	// small effects. Each entry is then admitted and recorded on its own, with the partition locked.
+	Serial bool
 
 	applier   *command.Applier
 	conflicts []conflict
@@ -52,7 +54,7 @@ func (w *Writer) SubmitRun(now int64, r *Run) (executed int, pos uint64) {
 	case !w.admitsRun(p, now):
 		p.mu.Unlock()
 		return 0, 0
-	case p.group.ConcernsWatches(r.Keys, now): // a watch records its changes in log order
+	case r.Serial, p.group.ConcernsWatches(r.Keys, now): // a watch records changes in log order
 		p.mu.Unlock()
 		return w.submitEach(now, r)
 	}
@@ -83,6 +85,9 @@ func (w *Writer) admitsRun(p *Partition, now int64) bool {
 func (w *Writer) submitEach(now int64, r *Run) (executed int, pos uint64) {
 	part := Part{Partition: r.Partition, Sink: r.Sink}
 	for i := range r.Entries {
+		if i > 0 && w.set.Limiter.Headroom() < 0 { // the caller must check the memory limit again
+			return i, pos
+		}
 		part.Entry = r.Entries[i].Bytes
 		at, err := standaloneWriter{w.set}.SubmitPart(now, &part)
 		if err != nil {
@@ -116,7 +121,7 @@ func (w *Writer) orderRun(r *Run, now int64) (pos uint64, err error) {
 	}
 	p.group.BeginRun(len(r.Entries), r.Entries[0].Bytes)
 	if mayTakeLong {
-		p.raft.BeginApply(last, true) // lets Stalled detect the run
+		p.raft.beginLongRun(last, now)
 	}
 	return pos, nil
 }
