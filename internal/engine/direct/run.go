@@ -20,11 +20,12 @@ type Run struct {
 	route    *dataset.Route
 	out      *request.Reply
 
-	header  [command.HeaderBytes]byte // the start of each entry
-	used    int                       // bytes of buffer that the entries occupy
-	limits  command.Limits            // zero until an entry needs limits
-	ends    []uint8                   // the end of each entry in commands
-	targets []target                  // one for each op of all entries
+	header   [command.HeaderBytes]byte // the start of each entry
+	maxValue int64                     // the value limit in header
+	used     int                       // bytes of buffer that the entries occupy
+	limits   command.Limits            // zero until an entry needs limits
+	ends     []uint8                   // the end of each entry in commands
+	targets  []target                  // one for each op of all entries
 
 	// The following fields describe the entry that Add is building.
 	entry []byte
@@ -66,9 +67,11 @@ func (writer *Writer) NewRun(
 	run.route = route
 	run.out = out
 	run.limits.Work = 0
-	header := command.Begin(run.header[:0])
-	command.SetValueLimit(header, writer.data.MaxValueBytes())
-	command.SetVersion(header, writer.data.ClusterVersion.Current())
+	if maxValue := writer.data.MaxValueBytes(); maxValue != run.maxValue {
+		run.maxValue = maxValue
+		command.SetValueLimit(command.Begin(run.header[:0]), maxValue)
+	}
+	command.SetVersion(run.header[:], writer.data.ClusterVersion.Current())
 	return run
 }
 

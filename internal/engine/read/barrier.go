@@ -129,12 +129,12 @@ func (b *readBarrier) mustWait() bool {
 	return b.err == nil && (b.partition.Stalled() || (b.partition.DelaysReads() && b.level != wire.Local))
 }
 
-// renew prepares for a read after the barrier has completed, and returns the barrier's error, if
-// any. The data is recent enough at this point, but the node may have lost its leadership while
-// waiting, and a snapshot may now be replacing the replica's data. To let endRead detect that,
 // Loop tells BeginRead on which event loop to count the read.
 func (b *readBarrier) Loop() int { return b.reader.state.Loop }
 
+// renew prepares for a read after the barrier has completed, and returns the barrier's error, if
+// any. The data is recent enough at this point, but the node may have lost its leadership while
+// waiting, and a snapshot may now be replacing the replica's data. To let endRead detect that,
 // renew begins a new read at the Local level.
 func (b *readBarrier) renew() error {
 	if b.err == nil && b.grant.Wait && !b.used {

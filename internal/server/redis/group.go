@@ -32,7 +32,7 @@ var groupPool = sync.Pool{New: func() any { return new(group) }}
 func (s *frontEnd) worthGrouping() bool {
 	_, runs := s.conn.Backend.(request.Runner)
 	return s.conn.Login.User != nil && !s.hasPending() &&
-		s.replyMode == replyOn && (runs || s.conn.Backend.WantsPrefetch())
+		(runs || (s.replyMode == replyOn && s.conn.Backend.WantsPrefetch()))
 }
 
 // consumeGroup executes a group of commands from the start of data, and returns the number of bytes
@@ -137,8 +137,8 @@ func (s *frontEnd) mayRun(first *command.Spec) bool {
 	}
 	isObserved := s.tracker != nil || s.unshown != nil || s.service.Hooks.Active.Load()
 	mayWait := s.retrying || s.hasPending() || s.shared.Connections.Pause.Possible()
-	repliesNormally := s.replyMode == replyOn && !s.dropsReplies && !s.transaction.open
-	return repliesNormally && !isObserved && !mayWait && !s.needsStateCheck()
+	isSpecial := s.replyMode == replySkip || s.dropsReplies || s.transaction.open
+	return !isSpecial && !isObserved && !mayWait && !s.needsStateCheck()
 }
 
 // run lets the backend execute leading commands in one call, and returns their number. bytes is their
@@ -150,7 +150,8 @@ func (s *frontEnd) run(commands []request.Command, bytes int) (n int) {
 		}
 	}
 	s.reuseRequest()
-	start := len(s.out.Buf)
+	first := len(s.out.Buf)
+	start := first
 	n = s.conn.Run(commands, bytes)
 	queued := false
 	for i := range commands[:n] {
@@ -169,6 +170,9 @@ func (s *frontEnd) run(commands []request.Command, bytes int) (n int) {
 			logLarge(s, c.Spec, c.Args, len(reply))
 		}
 		s.count(c.Spec, reply)
+	}
+	if s.replyMode == replyOff {
+		s.out.Truncate(first)
 	}
 	return n
 }
