@@ -67,12 +67,16 @@ func (L *thread) field(object, key value) (value, bool) {
 	return nilValue, false
 }
 
-// addField adds a new key to t if there is room for it, and reports whether it did.
-func (t *table) addField(key, v value) bool {
-	if len(t.entries) == cap(t.entries) || !t.isPlain() || v.isNil() ||
-		len(key.text()) > maxFieldBytes || t.find(key) >= 0 {
+// hasRoomFor reports whether t is a small table without a metatable, certainly lacks key, and has room
+// for another entry. That is the usual case in a constructor.
+func (t *table) hasRoomFor(key value) bool {
+	if len(t.entries) == cap(t.entries) || t.index != nil || t.meta != nil {
 		return false
 	}
-	t.addEntry(key, v)
+	for i := range t.entries {
+		if t.entries[i].key.bits == key.bits {
+			return false
+		}
+	}
 	return true
 }

@@ -1,19 +1,12 @@
 package script
 
-// step executes any instruction of the running function. Calling a function or a metamethod may move
+// step executes any instruction except opCall for the running function. Calling a function or a metamethod may move
 // the stack and the frames, after which r and f must not be used.
 func (L *thread) step(i *instruction) {
 	f := &L.frames[L.depth]
 	p, base := f.fn.proto, f.base
 	b, c := int(i.b), int(i.c)
 	slot := base + int(i.a)
-	if i.op == opCall {
-		if b != allResults {
-			L.top = slot + 1 + b
-		}
-		L.call(slot, c)
-		return
-	}
 	listEnd := L.top // set by the previous instruction, if this one takes allResults values
 	L.top = base + p.registers
 	r := L.registers(f)
@@ -44,16 +37,14 @@ func (L *thread) step(i *instruction) {
 		result = L.concat(base, b, c)
 	case opClosure:
 		L.newClosure(f, p.nested[c], slot)
-		for ; p.code[f.pc].op == opClosure; f.pc++ { // many scripts begin with dozens of these
-			L.newClosure(f, p.nested[p.code[f.pc].c], base+int(p.code[f.pc].a))
+		L.defineMore(f, r)
+		return
+	case opForNext:
+		if L.iterate(slot, b) {
+			L.jump(c)
 		}
 		return
-	case opSetField:
-		if t := r[i.a].table(); t != nil && t.addField(p.constants[^b], r.operand(p, c)) {
-			return
-		}
-		fallthrough
-	case opSetTable:
+	case opSetTable, opSetField:
 		L.assign(r[i.a], r.operand(p, b), r.operand(p, c), int(i.a))
 		return
 	case opEqual, opLess, opLessEqual:
@@ -66,6 +57,24 @@ func (L *thread) step(i *instruction) {
 		return
 	}
 	L.stack[slot] = result
+}
+
+// defineMore executes the function definitions that follow, without returning to the interpreter.
+// Many scripts begin with dozens of them, either as local functions or as the fields of a table.
+func (L *thread) defineMore(f *frame, r *registers) {
+	for p := f.fn.proto; ; {
+		switch i := p.code[f.pc]; {
+		case i.op == opClosure:
+			f.pc++
+			L.newClosure(f, p.nested[i.c], f.base+int(i.a))
+		case i.op == opSetField && r[i.a].is(kindTable) && r[i.a].table().isPlain():
+			f.pc++
+			L.touch(p.constants[^i.b])
+			L.setEntry(r[i.a].table(), p.constants[^i.b], r.operand(p, int(i.c)))
+		default:
+			return
+		}
+	}
 }
 
 // perform continues step for the instructions that work on several registers or on other variables.
@@ -117,10 +126,6 @@ func (L *thread) perform(f *frame, i *instruction, listEnd int) {
 		}
 		L.stack[slot] = num(L.stack[slot].number() - L.stack[slot+2].number())
 		L.jump(c)
-	case opForNext:
-		if L.iterate(slot, b) {
-			L.jump(c)
-		}
 	}
 }
 

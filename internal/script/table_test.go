@@ -47,3 +47,15 @@ func TestTable_BehavesLikeAMap(t *testing.T) {
 		vm.end()
 	}
 }
+
+// Key 5 is stored as an entry, although it directly follows the array part.
+func TestTable_KeysCanBeAssignedDuringATraversal(t *testing.T) {
+	const source = `local t, n = {x = 0, [5] = 5, y = 0, z = 0}, 0
+		for i = 1, 4 do t[i] = i end
+		for k in pairs(t) do t[k] = 1 n = n + 1 end
+		for k in pairs(t) do t[k] = nil n = n + 1 end
+		return {n, next(t) == nil}`
+	if got := evaluate(New(Options{}), source); got != "*2\r\n:16\r\n:1\r\n" {
+		t.Errorf("two traversals of 8 keys replied %q, want [16 1]", got)
+	}
+}
