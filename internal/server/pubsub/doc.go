@@ -59,7 +59,7 @@
 //
 // Each poll carries a filter, which lists the BCAST prefixes and the hashes of the partition's
 // tracked keys, and the leader skips all other events. A process asks for all events instead if
-// the filter would be too large. The feed itself always records every event.
+// the filter would be too large. The feed itself still records every event.
 //
 // A new prefix is added before its client receives the reply to CLIENT TRACKING. A new key is added
 // only after it has been read, so the leader may already have skipped a change that came after the
@@ -78,7 +78,7 @@
 //
 // # Keyspace events
 //
-// An event is built only if a subscription could match it, or if a feed is recording.
+// An event is built only if a subscription could match it, or if another process reads the feed.
 //
 // Every replica generates the events of the entries that it applies. A subscriber cannot switch from
 // one replica to another without a gap, because each replica removes expired keys at its own pace.

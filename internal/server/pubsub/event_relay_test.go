@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -141,5 +142,24 @@ func TestReplicaReplaced_DisconnectsTheNodesOwnSubscribers(t *testing.T) {
 		if subscriber.connected() {
 			t.Error("the subscriber is still connected after its node has installed a snapshot")
 		}
+	})
+}
+
+func TestReadEvents_ObservesEveryKeyOnlyForAReaderThatNeedsEvents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := newEventCluster(t, 1, "KA").nodes[0]
+		table := store.New(store.Options{Observation: node.local.observation})
+		defer table.Close()
+		expect := func(when string, want bool) {
+			if got := table.Observed([]byte("k")).Has('$'); got != want {
+				t.Errorf("%s: a write is observed = %t, want %t", when, got, want)
+			}
+		}
+		node.ReadEvents(t.Context(), 0, fromNow, &wire.EventFilter{Reader: 1}, true)
+		expect("after a poll from a node with a replica", false)
+		node.ReadEvents(t.Context(), 0, fromNow, &wire.EventFilter{Reader: 2}, false)
+		expect("after a poll for invalidations", true)
+		time.Sleep(2 * feedLifetime)
+		expect("after the polls have stopped", false)
 	})
 }

@@ -61,6 +61,7 @@ type feed struct {
 	cursors  map[uint64]cursor // by wire.EventFilter.Reader
 	readers  int
 	complete bool // whether events starts with the partition's first event
+	observes bool // whether the node reports every change on behalf of this feed; see observe
 	expiry   *time.Timer
 }
 
@@ -117,6 +118,10 @@ func (h *Hub) ReadEvents(
 
 	// Start to wait before searching the buffer, so that the search does not need the lock.
 	f.mu.Lock()
+	// An eventStream without prefixes has a replica of its own, and will need at most the misses.
+	if !pinned || len(page.filter.Prefixes)+len(page.filter.Hashes) > 0 {
+		h.feeds.observe(f)
+	}
 	f.wake(func(w *waiter) bool { return w.filter.Reader != 0 && w.filter.Reader == page.filter.Reader })
 	replays := rewind != from
 	if from == fromSplit && f.complete {
@@ -244,8 +249,15 @@ func (fs *feeds) enter(partition int) {
 	f.recording.Store(true)
 	f.used.Store(true)
 	fs.active.Add(1)
-	// A relay may later rewind for any key, so the feed needs every change.
-	fs.node.Observation().Interest(1)
+}
+
+// observe makes the node report every change until f stops recording. Even a reader with a filter
+// needs that, because it may later rewind for any key. f.mu must be held.
+func (fs *feeds) observe(f *feed) {
+	if !f.observes {
+		f.observes = true
+		fs.node.Observation().Interest(1)
+	}
 }
 
 // randomPosition returns a position above the special values fromNow and fromSplit, and far enough
@@ -297,7 +309,10 @@ func (fs *feeds) stopUnused(f *feed) {
 	f.recording.Store(false)
 	fs.discard(f)
 	fs.active.Add(-1)
-	fs.node.Observation().Interest(-1)
+	if f.observes {
+		f.observes = false
+		fs.node.Observation().Interest(-1)
+	}
 }
 
 func (fs *feeds) close() {
