@@ -6,11 +6,10 @@ updates:
     schedule:
       interval: weekly
     groups:
-      # The Raft and Lua libraries determine how replicas and scripts behave, so their updates are
-      # reviewed separately.
+      # The Raft library determines how replicas behave, so its updates are reviewed separately.
       libraries:
         update-types: [minor, patch]
-        exclude-patterns: [go.etcd.io/raft/*, github.com/yuin/gopher-lua]
+        exclude-patterns: [go.etcd.io/raft/*]
 
   - package-ecosystem: github-actions
     directory: /

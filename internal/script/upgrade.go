@@ -3,8 +3,9 @@ package script
 // This file recognizes code that release 0.6.0 may be unable to compile. Every node compiles the
 // stored libraries, so LoadLibrary rejects such code until the cluster has reached version 7.
 //
-// That release needs more registers and instructions for the same source, and has lower limits for
-// jumps and constants. The estimates below are upper bounds on its needs.
+// The lexer notices the few tokens that release 0.6.0 rejects. That release also needs more
+// registers and instructions for the same source, and has lower limits for jumps and constants. The
+// estimates below are upper bounds on its needs.
 
 const (
 	oldMaxJump      = 1<<17 - 1

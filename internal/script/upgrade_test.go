@@ -18,6 +18,9 @@ func TestLoadLibrary_WaitsForVersion7IfOlderNodesCannotCompileIt(t *testing.T) {
 		{"return <{a = 1, b = 2, c = > 1 <}>", 60, 240},
 		{"local t = {<#.5|,>} local k = {<#|,>, <-#|,>} <t.k#|,> = 1", 80, 150},
 		{"local v if v then <v = v % v| > end", 26_000, 26_300},
+		{"<local goto>", 0, 1},
+		{"<\f>", 0, 1},
+		{"<--[= comment\n>", 0, 1},
 		{"return {<#|,>}", 100_000, 270_000},
 	} {
 		gate := new(clusterversion.Gate)
