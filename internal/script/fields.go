@@ -5,15 +5,12 @@ import "strings"
 // This file contains the interpreter's shortcuts for a key that is a string constant, as in t.x. Such
 // a key already has its hash. The shortcuts never allocate, call Lua code or raise an error.
 
-// maxFieldBytes is the length of the longest key that a shortcut compares without charging for it.
-const maxFieldBytes = 64
-
 // commonKeys holds one copy of the names that scripts look up most often in tables that Go code has
 // made. The compiler and the libraries both use these copies, so that peek finds them.
 var commonKeys = func() map[string]value {
 	keys := map[string]value{}
 	for name := range strings.FieldsSeq(`KEYS ARGV redis server call pcall cjson encode decode cmsgpack
-		pack unpack math floor ceil max min string sub find match format table insert concat tonumber
+		pack unpack math floor ceil max min string sub find match gsub format table insert concat tonumber
 		tostring type pairs ipairs __index ok err`) {
 		keys[name] = str(name).key()
 	}
@@ -43,34 +40,9 @@ func (t *table) peek(key value) *value {
 	return nil
 }
 
-// field returns object[key] for a string constant, following the __index tables of a few classes. It
-// returns false if thread.index must decide.
-func (L *thread) field(object, key value) (value, bool) {
-	const maxClasses = 4
-	t := object.table()
-	if object.isString() {
-		t = L.stringLibrary
-	}
-	for n := 0; t != nil && n <= maxClasses && len(key.text()) <= maxFieldBytes; n++ {
-		if i := t.find(key); i >= 0 && !t.entries[i].value.isNil() {
-			return t.entries[i].value, true
-		}
-		if t.meta == nil {
-			return nilValue, true
-		}
-		class := t.meta.peek(indexEvent)
-		if class == nil {
-			break
-		}
-		t = class.table()
-	}
-	return nilValue, false
-}
-
-// hasRoomFor reports whether t is a small table without a metatable, certainly lacks key, and has room
-// for another entry. That is the usual case in a constructor.
-func (t *table) hasRoomFor(key value) bool {
-	if len(t.entries) == cap(t.entries) || t.index != nil || t.meta != nil {
+// lacks reports whether t certainly does not have key. It can tell only for a small table.
+func (t *table) lacks(key value) bool {
+	if t.index != nil {
 		return false
 	}
 	for i := range t.entries {

@@ -54,6 +54,7 @@ func (c sweepCheck) compare(t *testing.T, source string, sizes uint16) bool {
 		cells: make([]cell, 0, size(2)), values: make([]value, 0, size(3)),
 		entries: make([]entry, 0, size(4)), indexes: make([]int32, 0, size(5)), bytes: make([]byte, 0, size(6)),
 	}
+	vm.main = vm.newThread() // growing the stack also causes a sweep
 	c.swept.release(vm)
 	want, got := c.run(t, c.normal, s), c.run(t, c.swept, s)
 	if got != want && got != "" && want != "" {
@@ -107,9 +108,10 @@ func FuzzScript(f *testing.F) {
 }
 
 // grammar lists the alternatives for each placeholder of a random program. E is any expression, T
-// probably a table, F a function, Q a string, K a key, V a variable and S a statement. The first
-// three alternatives of each end the recursion.
+// probably a table, F a function, Q a string, K a key, V a variable, D a call depth and S a statement.
+// The first three alternatives of each end the recursion.
 var grammar = map[byte][]string{
+	'D': {"0", "1", "2", "@D + @D", "@D + 3", "@D + 7"},
 	'V': {"a", "b", "c"},
 	'K': {"1", "2", "'x'", "3", "5", "9", "-0", "1.5", "#t + 1", "#t", "'k' .. n", "n", "@E", "true"},
 	'Q': {"'x'", "'a,b'", "('s' .. n)", "('y'):rep(70)", "tostring(@E)", "(@Q .. @Q .. n)", "@Q:sub(2)",
@@ -172,7 +174,28 @@ func randomProgram(seed uint64) string {
 		end
 		local function deep(n, f) if n == 0 then return f() end return (deep(n - 1, f)) end
 		local log, n, t, u, f, a, b, c = {}, 0, {}, {}, show
-		`+strings.Repeat("log[#log + 1] = show({pcall(function(...) @S @S end, @E)})\n", 6)+
+		`+strings.Repeat("log[#log + 1] = show({pcall(deep, @D, function(...) @S @S end)})\n", 6)+
 		"return {log, show({t, u, a, b, c}), show({pcall(f)})}", 2+random.IntN(3))
 	return b.String()
+}
+
+// In each script, a value is briefly known only to Go code while memory is reserved.
+func TestSweep_KeepsValuesThatAreOnTheirWayToTheStack(t *testing.T) {
+	c := newSweepCheck()
+	for _, body := range []string{
+		"local it = string.gmatch('abc', 'b') return it()",
+		"local co = coroutine.wrap(g) return co()",
+		`local o
+		local function make() o = setmetatable({x = 7}, {__index = function(t)
+			t, o = nil, nil
+			for i = 1, 3 do local s = ('x'):rep(i) end
+			return function(self) return self.x end end}) end
+		make() do local a, b, c, d, e, f, g end
+		return o:m()`,
+	} {
+		for n := range 80 { // at some size, the next value makes the stack grow
+			c.compare(t, "local function g() return 'b' end local function leaf() "+body+" end "+
+				numbered(n, "local v#", " ")+" return (leaf())", 0x3ff)
+		}
+	}
 }

@@ -66,6 +66,7 @@ func TestQuota_AbortsAnyLongRun(t *testing.T) {
 		"for i = 1, 30 do cmsgpack.pack(t) end",
 		"for i = 1, 9 do redis.pcall('PING', s) end",
 		"return loadstring(('f(function() end)'):rep(20))",
+		"return s:find(s:sub(1e4) .. 'b', 1, true)",
 		"return {s, s, s, s, s, s, s, s}",
 	} {
 		quota := &Quota{Steps: 3000}

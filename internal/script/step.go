@@ -14,17 +14,12 @@ func (L *thread) step(i *instruction) {
 	switch i.op {
 	case opGetGlobal:
 		result = L.index(L.environment.value(), p.constants[c], noRegister)
-	case opGetTable:
+	case opGetTable, opGetField:
 		result = L.index(r[b], r.operand(p, c), b)
-	case opGetField, opSelf:
+	case opSelf:
 		object, key := r[b], r.operand(p, c)
-		var found bool
-		if result, found = L.field(object, key); !found {
-			result = L.index(object, key, b)
-		}
-		if i.op == opSelf {
-			L.stack[slot+1] = object
-		}
+		r[i.a+1] = object // first, so that a sweep sees it
+		result = L.index(object, key, b)
 	case opNewTable:
 		result = L.newTable(c, b).value()
 	case opAdd, opSubtract, opMultiply, opDivide, opModulo, opPower:
