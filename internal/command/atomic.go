@@ -73,10 +73,10 @@ var limitErrors = [...]*resp.Error{
 // was not rejected by a limit. It works from the reply because the command may have been executed
 // on another node.
 func (s *Spec) LimitError(args [][]byte, reply []byte) *resp.Error {
-	if s.failsInRedis(args) {
-		return nil
+	if exceeded := s.limitErrorIn(reply); exceeded != nil && !s.failsInRedis(args) {
+		return exceeded
 	}
-	return s.limitErrorIn(reply)
+	return nil
 }
 
 // limitErrorIn is like LimitError, but does not exempt requests that Redis would also reject.

@@ -147,7 +147,7 @@ func (b *jobBatch) abort(err error) error {
 
 // runLua implements supervisor. As in Redis, a script that raises an error keeps its earlier
 // writes. A script that is killed does not.
-func (b *jobBatch) runLua(w *resp.Writer, s *script.Script, in script.Input, call request.Command) error {
+func (b *jobBatch) runLua(w *resp.Writer, s *script.Script, call *request.Command) error {
 	// Check up front, because the script cannot be interrupted while KEYS and ARGV are being
 	// filled.
 	if !b.MayContinue(argumentSteps * len(call.Args)) {
@@ -168,6 +168,7 @@ func (b *jobBatch) runLua(w *resp.Writer, s *script.Script, in script.Input, cal
 	b.ws.scriptUsage = scriptUsage{heldAtStart: b.ws.memory.held(), received: received}
 	b.ws.control = control
 	defer func() { b.ws.control = nil }()
+	in := &b.ws.scriptInput
 	for _, arg := range in.Args {
 		b.ws.allowForValue(len(arg))
 	}
@@ -177,7 +178,7 @@ func (b *jobBatch) runLua(w *resp.Writer, s *script.Script, in script.Input, cal
 	// The script's meter charges for the result while it is being written, so w must not charge too.
 	result := &b.ws.result
 	*result = resp.Writer{Buf: w.Buf, Proto: w.Proto}
-	err := e.Scripts.Run(result, s, in)
+	err := e.Scripts.Run(result, s, *in)
 	w.Buf = result.Buf
 	result.Buf = nil
 	e.Running.end(run)

@@ -103,6 +103,6 @@ func (k stepKeys) Unchanged(key []byte, version uint64) (bool, error) {
 
 func (k stepKeys) Execute(name string, key []byte) (reply []byte) {
 	w := resp.Writer{Proto: 2}
-	k.ws.execute(&w, request.Command{Spec: k.runner.Commands.Find(name), Args: [][]byte{[]byte(name), key}})
+	k.ws.execute(&w, &request.Command{Spec: k.runner.Commands.Find(name), Args: [][]byte{[]byte(name), key}})
 	return w.Buf
 }

@@ -37,7 +37,7 @@ const (
 // runScript executes "EVAL script numkeys [key...] [arg...]" or a related command, such as EVALSHA
 // or FCALL. The keys in cmd are in their stored form, which includes a database prefix. The script
 // starts out in that database, and sees the keys without the prefix.
-func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
+func (ws *workspace) runScript(w *resp.Writer, cmd *request.Command) error {
 	if err := ws.source.admit(cmd); err != nil {
 		return err
 	}
@@ -80,24 +80,22 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 		return err
 	}
 
-	in := ws.scriptInput
-	ws.scriptKeys = slices.Grow(ws.scriptKeys[:0], numKeys)[:numKeys]
-	defer clear(ws.scriptKeys)
-	in.Keys = ws.scriptKeys
-	// The keys begin at args[3], after the command name, the script and numkeys.
-	in.Args = args[3+numKeys:]
-	for i := range in.Keys {
-		db, in.Keys[i] = database.Split(args[3+i])
-	}
 	if ws.caller.RedisCluster {
 		ws.slotPerScript = s.Flags().Declared && !s.Flags().AllowCrossSlot
 		ws.slot = request.OneSlot{}
-		if err := ws.slot.Add(cmd); err != nil {
+		if err := ws.slot.Add(*cmd); err != nil {
 			return err
 		}
 	}
 	if cmd.Spec.Has(command.ScriptBySource) {
 		ws.job.statistics.script = s.Digest()
+	}
+	in := &ws.scriptInput
+	in.Keys = slices.Grow(in.Keys[:0], numKeys)[:numKeys]
+	// The keys begin at args[3], after the command name, the script and numkeys.
+	in.Args = args[3+numKeys:]
+	for i := range in.Keys {
+		db, in.Keys[i] = database.Split(args[3+i])
 	}
 	outerDatabase := ws.Database
 	ws.Database = db
@@ -109,8 +107,10 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	ws.readOnly = readOnly || s.Flags().NoWrites
 	ws.allowOOM = s.Flags().AllowOOM
 	ws.mayWrite = ws.mayWrite || (!ws.readOnly && ws.userMayWrite())
-	err = ws.supervisor.runLua(w, s, in, cmd)
+	err = ws.supervisor.runLua(w, s, cmd)
 	// Reset the script's state, so that the next command in a transaction does not inherit it.
+	clear(in.Keys)
+	in.Args = nil
 	ws.Database = outerDatabase
 	ws.inScript = false
 	ws.firstScriptKey = nil

@@ -25,7 +25,7 @@ import (
 // finally calls read or apply.
 type source interface {
 	// admit returns an error if the source cannot execute cmd at all.
-	admit(cmd request.Command) error
+	admit(cmd *request.Command) error
 	// overMemoryLimit reports whether the partition of the first key is too full to accept more
 	// data. The list of keys may be empty.
 	overMemoryLimit(keys command.KeyList) bool
@@ -41,8 +41,9 @@ type source interface {
 	// idleSeconds returns the idle time of a key that the job has already used.
 	idleSeconds(key []byte) (int64, error)
 
-	// read executes a read-only command. The workspace has already prepared its command.Call.
-	read(w *resp.Writer, cmd request.Command) error
+	// read executes a read-only command. The workspace has already prepared its command.Call, except
+	// for the limits.
+	read(w *resp.Writer, cmd *request.Command) error
 	// apply executes the log entry of a write and passes the result to workspace.results. It
 	// returns applied = false if the write failed or exceeded its limits. The source saves the
 	// entry for the commit, unless the write spans partitions, in which case the workspace calls
@@ -77,12 +78,11 @@ type copySource interface {
 
 // A writeOp is a single write of a command. Commands such as MSET and DEL have one writeOp per key.
 type writeOp struct {
-	cmd    request.Command
+	cmd    *request.Command
 	key    []byte // the first key
 	entry  []byte // a log entry that contains only this op
 	spans  bool   // the keys span several partitions
 	probes bool   // a cross-partition blocking command; logged only if it finds an element
-	limits command.Limits
 }
 
 // A supervisor decides how long the request in a workspace may run, and aborts it when necessary.
@@ -100,8 +100,8 @@ type supervisor interface {
 	// the audit log or compiling a script. If it returns an error, the workspace must not perform
 	// the action.
 	beforeSideEffect() error
-	// runLua runs a script. The call argument is the command that invoked it.
-	runLua(w *resp.Writer, s *script.Script, in script.Input, call request.Command) error
+	// runLua runs a script with workspace.scriptInput. The call argument is the command that invoked it.
+	runLua(w *resp.Writer, s *script.Script, call *request.Command) error
 	// abort aborts the request and discards its writes, even if a script catches the error with
 	// pcall. It returns the error that the caller should propagate.
 	abort(err error) error

@@ -128,7 +128,7 @@ func (s *clusterSource) Find(key []byte, e *store.Entry) (*store.Stripe, uint64,
 	if f.err == nil {
 		f.err = s.use(key, false)
 	}
-	if f.err == nil && s.HasPlaceholders() && f.cmd.Spec.Tag != command.TagIdleTime {
+	if f.err == nil && s.HasPlaceholders() && f.spec.Tag != command.TagIdleTime {
 		f.err = s.endAttempt(s.FetchValues(key))
 	}
 	return s.copySet.Find(key, e)
@@ -163,13 +163,14 @@ func (s *clusterSource) Replace(key string, bytes int, load func() error) error 
 	return cmp.Or(err, chargeErr)
 }
 
-func keysOf(cmd request.Command) [][]byte { return slices.Collect(cmd.Keys) }
+func keysOf(cmd *request.Command) [][]byte { return slices.Collect(cmd.Keys) }
 
 // read implements source. If the command uses a large remote value, read sends the command to that
 // value's leader. A command with key patterns always runs locally, and Find fetches the values that
 // it needs.
-func (s *clusterSource) read(w *resp.Writer, cmd request.Command) error {
+func (s *clusterSource) read(w *resp.Writer, cmd *request.Command) error {
 	ws := s.ws
+	ws.limitRead(w)
 	if !s.HasPlaceholders() || cmd.HasPatterns() || cmd.Spec.Tag == command.TagIdleTime {
 		return ws.runRead(w, cmd)
 	}
@@ -206,7 +207,7 @@ func (s *clusterSource) apply(op writeOp) (applied bool, err error) {
 	if op.cmd.Spec.Merge == command.MergeNone {
 		keys = keysOf(op.cmd)
 	}
-	c := &remote.Command{Entry: op.entry, Now: ws.now, Limits: op.limits}
+	c := &remote.Command{Entry: op.entry, Now: ws.now, Limits: ws.writeLimits(ws.results.w)}
 	if op.probes {
 		c.Args = op.cmd.Args
 		c.Proto = ws.results.w.Proto
@@ -232,7 +233,8 @@ func (s *clusterSource) apply(op writeOp) (applied bool, err error) {
 // applyHere is like apply, for a write whose values have all been copied to this node.
 func (s *clusterSource) applyHere(op writeOp) (applied bool, err error) {
 	if ws := s.ws; op.probes {
-		ws.prepareCall(ws.results.w, op.cmd)
+		ws.prepareCall(op.cmd.Spec)
+		ws.limitRead(ws.results.w)
 		// Try the blocking command as a read first. If that produces the reply, there is nothing to
 		// write.
 		if ws.call.Probe(op.cmd.Spec, op.cmd.Args, ws.results.w, &ws.finder, ws.now) {

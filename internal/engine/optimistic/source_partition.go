@@ -27,8 +27,8 @@ type partitionSource struct {
 }
 
 // admit implements source.
-func (s *partitionSource) admit(cmd request.Command) error {
-	if !cmd.Spec.OneKey() && dataset.CheckPatterns(s.runner.Slots.Load(), &cmd) != nil {
+func (s *partitionSource) admit(cmd *request.Command) error {
+	if !cmd.Spec.OneKey() && dataset.CheckPatterns(s.runner.Slots.Load(), cmd) != nil {
 		return s.needsCoordinator()
 	}
 	return nil
