@@ -86,7 +86,7 @@ func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 		s.repeated.shortenDeadline(req)
 	}
 	// Save the request ID and the other details that are needed to build the reply.
-	s.id = s.identify(req)
+	s.identify(req)
 	s.calls = &conn.Meter.Traffic.Native[req.Op]
 	// Native replies may overtake each other. EndUnorderedReply, below, reports whether this one is
 	// held back until the log is synced.
@@ -273,24 +273,36 @@ func (s *frontEnd) runPrefetched(data []byte) (consumed int) {
 		if s.conn.Paused() || s.conn.Closing() || s.MustWait() || s.conn.PauseIfOutputFull() {
 			break
 		}
-		// Make the result of this key's prefetch available to the handler.
-		s.hint = group.ops[i].Hint
+		s.prefetched = nil
+		if group.ops[i].Body != nil {
+			s.prefetched = group.ops[i : i+1]
+		}
 		if !s.executeFrame(frames[i]) {
 			break
 		}
 		consumed = group.ends[i]
 	}
-	s.hint = request.Hint{}
+	s.prefetched = nil
 	return consumed
 }
 
-// decodeForPrefetch decodes a GET or PUT frame into op. For any other frame, it sets op to the zero
-// value.
+// decodeForPrefetch decodes a single-key operation into op. For a COMMAND, it sets op to a GET or PUT of
+// the first argument, which is usually the key. Only a valid single-key operation has an op.Body.
 func (s *frontEnd) decodeForPrefetch(op *request.Op, frame []byte) {
 	var req wire.Request
-	isGetOrPut := req.Decode(frame) == nil && (req.Op == wire.OpGet || req.Op == wire.OpPut)
-	if !isGetOrPut || decodeOp(op, req.Op, req.OpFlags, req.Body, &s.limits) != nil {
-		*op = request.Op{}
+	valid := req.Decode(frame) == nil
+	if valid && decodeOp(op, req.Op, req.OpFlags, req.Body, &s.limits) == nil {
+		return
+	}
+	*op = request.Op{}
+	var args wire.CommandArgs
+	if valid && req.Op == wire.OpCommand && args.Decode(req.Body) == nil {
+		op.Code = wire.OpGet
+		if req.Writes() {
+			op.Code = wire.OpPut
+		}
+		_, _, _ = args.Next() // the name
+		op.Key, _, _ = args.Next()
 	}
 }
 

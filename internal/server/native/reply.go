@@ -58,11 +58,15 @@ func frameIDOf(w *session.PendingReply) *frameID {
 	return id
 }
 
-// identify builds the frameID for a request. If the request carries the epoch (the version) of the
+// identify sets s.id for a request. If the request carries the epoch (the version) of the
 // client's topology and that epoch is outdated, the reply will include the current one, so that the
 // client refreshes its topology. identify then clears wire.FlagEpoch.
-func (s *frontEnd) identify(frame *wire.Request) frameID {
-	id := frameID{id: frame.ID, command: frame.Op.HasCommands(), retryable: frame.Flags&wire.FlagSession != 0}
+func (s *frontEnd) identify(frame *wire.Request) {
+	id := &s.id
+	*id = frameID{}
+	id.id = frame.ID
+	id.command = frame.Op.HasCommands()
+	id.retryable = frame.Flags&wire.FlagSession != 0
 	id.forwarded = frame.Op == wire.OpForward
 	id.isHistory = frame.Op == wire.OpHistory
 	id.withPartitions = s.wantsPartitions && (frame.Op == wire.OpScan || frame.Op == wire.OpCount)
@@ -74,7 +78,6 @@ func (s *frontEnd) identify(frame *wire.Request) frameID {
 		}
 		frame.Flags &^= wire.FlagEpoch
 	}
-	return id
 }
 
 // finishFrame completes a reply whose body has already been written to the output at offset start,
