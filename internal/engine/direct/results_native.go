@@ -24,27 +24,36 @@ import (
 // recordOpResult handles the result of a native op. The reply to a single op is written directly to
 // the output, whereas the results of a WRITEBATCH are buffered until writeBatch.
 func (w *write) recordOpResult(it *item, r *command.Result) {
-	it.status = r.Status
-	it.version = r.Version
-	if restores(it.code, it.flags) {
-		it.status = restoreStatus(r)
-	}
 	if w.form != request.MultiOp {
-		out := w.out
-		out.Head.Status = it.status
-		out.Head.Version = it.version
-		out.W.Buf = it.appendBody(out.W.Buf, r)
+		it.reply(w.out, r)
 		if w.deferred {
-			out.W.Charge()
+			w.out.W.Charge()
 		}
 		return
 	}
+	it.record(r)
 	w.tooLarge = w.tooLarge || len(w.replies.Buf)+len(r.Bytes) > int(w.data.Limits.MaxFrame)
 	if !w.tooLarge && it.status <= wire.VersionMismatch {
 		it.from = len(w.replies.Buf)
 		w.replies.Buf = it.appendBody(w.replies.Buf, r)
 		it.to = len(w.replies.Buf)
 	}
+}
+
+func (it *item) record(r *command.Result) {
+	it.status = r.Status
+	it.version = r.Version
+	if restores(it.code, it.flags) {
+		it.status = restoreStatus(r)
+	}
+}
+
+// reply writes the reply to a request that consists of one native op.
+func (it *item) reply(out *request.Reply, r *command.Result) {
+	it.record(r)
+	out.Head.Status = it.status
+	out.Head.Version = it.version
+	out.W.Buf = it.appendBody(out.W.Buf, r)
 }
 
 // restoreStatus converts the result of a RESTORE command to the status of a PUT. A PUT whose value
