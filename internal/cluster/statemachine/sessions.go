@@ -73,6 +73,9 @@ type outcome struct {
 type extra struct {
 	more   []result // results of the ops after the first
 	values [][]byte // indexed by op; may be shorter than the number of ops
+	// These fields save two allocations for a single short value, such as the reply to HSET.
+	valuesSpace [1][]byte
+	firstSpace  [8]byte
 }
 
 // result is a command.Result without its value.
@@ -382,11 +385,15 @@ func (o *outcome) add(r result, value []byte) {
 		// If one op returns a value, most of the others probably do too, so allocate for all of
 		// them.
 		if o.extra.values == nil {
-			o.extra.values = make([][]byte, 0, 1+cap(o.extra.more))
+			o.extra.values = slices.Grow(o.extra.valuesSpace[:0], 1+cap(o.extra.more))
 		}
 		// Pad values up to index n, since earlier ops may have returned no value.
 		o.extra.values = append(o.extra.values, make([][]byte, o.n+1-len(o.extra.values))...)
-		o.extra.values[o.n] = bytes.Clone(value)
+		var space []byte
+		if o.n == 0 {
+			space = o.extra.firstSpace[:0]
+		}
+		o.extra.values[o.n] = append(space, value...)
 	}
 	o.n++
 }
