@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
@@ -235,6 +236,48 @@ func TestNative_ServerWithoutUsersRejectsUnknownNamesLikeRedis(t *testing.T) {
 		reply := harness.ParseServerHello(t, h.Connect().Exchange(string(hello.Append(nil))))
 		if reply.Status != want {
 			t.Errorf("login as %q: got %v, want %v", user, reply.Status, want)
+		}
+	}
+}
+
+func TestNative_PrefetchingDoesNotChangeReplies(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	var input []byte
+	const requests = 2000
+	for id := range uint32(requests) {
+		key := []string{"a", "b", "c", "d", "", "\xff"}[random.IntN(6)]
+		choices := []wire.Request{
+			{Op: wire.OpGet, Body: []byte(key)},
+			{Op: wire.OpPut, Body: wire.AppendPut(nil, 0, key, fmt.Sprint(id), 0, 0)},
+			{Op: wire.OpIncrement, Body: wire.AppendIncrement(nil, 0, key, 1, 0)},
+			{Op: wire.OpDelete, Body: wire.AppendDelete(nil, 0, key, 0)},
+			{Op: wire.OpPersist, Body: []byte(key)},
+			{Op: wire.OpIncrement, Body: []byte("x")}, // malformed
+			{Op: wire.OpCommand},                      // malformed
+			harness.Command(0, 2, "APPEND", key, "1"),
+			harness.Command(0, 2, "STRLEN", key),
+			harness.Command(0, 2, "GET"),
+		}
+		req := choices[random.IntN(len(choices))]
+		req.ID = id + 1
+		input = req.Append(input)
+	}
+	run := func(ballast int) []wire.Response {
+		h := harness.New(t, harness.Options{})
+		h.Preload("ballast", ballast)
+		c := h.ConnectNative()
+		c.Session.Input(input)
+		c.Settle()
+		replies := c.Frames()
+		if len(replies) != requests {
+			t.Fatalf("received %d replies, want %d", len(replies), requests)
+		}
+		return replies
+	}
+	want := run(1)
+	for i, got := range run(2 * harness.PrefetchBytes) {
+		if !reflect.DeepEqual(got, want[i]) {
+			t.Fatalf("reply %d is %+v with prefetching, and %+v without", i, got, want[i])
 		}
 	}
 }

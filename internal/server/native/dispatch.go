@@ -302,7 +302,9 @@ func (s *frontEnd) decodeForPrefetch(op *request.Op, frame []byte) {
 			op.Code = wire.OpPut
 		}
 		_, _, _ = args.Next() // the name
-		op.Key, _, _ = args.Next()
+		if key, _, _ := args.Next(); wire.CheckKey(key, &s.limits) == nil {
+			op.Key = key
+		}
 	}
 }
 
