@@ -32,7 +32,8 @@
 //     WRITEBATCH may span several partitions, but is then atomic only within each partition.
 //
 // Most writes on a standalone node are small RESP commands. The engine collects those in a Run
-// instead, which builds the same entries and submits several of them at a time (run.go).
+// instead, which builds the same entries and submits several of them at a time (run.go). A single
+// native op has a fast path too (writer_native.go).
 //
 // The caller is responsible for checking the user's command permissions. It must pass only requests
 // in which every command either stays within one partition or, like MSET, is encoded as one op per
