@@ -198,6 +198,8 @@ func TestEventLoop_WaitingConnectionDoesNotKeepALargeBuffer(t *testing.T) {
 }
 
 func memoryInUse() int64 {
+	// It takes two collections to empty a sync.Pool, which may still refer to an earlier test's node.
+	runtime.GC()
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
