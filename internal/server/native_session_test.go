@@ -253,7 +253,7 @@ func TestNative_PrefetchingDoesNotChangeReplies(t *testing.T) {
 			{Op: wire.OpDelete, Body: wire.AppendDelete(nil, 0, key, 0)},
 			{Op: wire.OpPersist, Body: []byte(key)},
 			{Op: wire.OpIncrement, Body: []byte("x")}, // malformed
-			{Op: wire.OpCommand},                      // malformed
+			{Op: wire.OpCommand}, // malformed
 			harness.Command(0, 2, "APPEND", key, "1"),
 			harness.Command(0, 2, "STRLEN", key),
 			harness.Command(0, 2, "GET"),
