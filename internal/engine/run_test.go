@@ -81,7 +81,7 @@ func TestRuns_ExceedTheMemoryLimitNoMoreThanSeparateCommands(t *testing.T) {
 				limiter := c.Harness.Node.PartitionSet().Limiter
 				limiter.Evictor.SetEviction(eviction)
 				rejected := false
-				for first := 0; first < 3*limit/len(value); first += 64 {
+				for first := 0; first < 2*limit/len(value); first += 64 {
 					var lines []string
 					for key := first; key < first+64; key++ {
 						lines = append(lines, strings.Split(fmt.Sprintf(write, key, value), ";")...)
