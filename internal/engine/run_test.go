@@ -39,6 +39,7 @@ func TestRuns_BufferNoMoreRepliesThanSeparateCommands(t *testing.T) {
 	for name, pipeline := range map[string][]string{
 		"strings":                repeat("GETEX large"),
 		"transactions":           repeat("MULTI", "INCR n", "GET large", "EXEC"),
+		"ranges":                 repeat("MULTI", "INCR n", "LRANGE list 0 2", "EXEC"),
 		"pops":                   repeat("RPOP list"),
 		"pops after a small one": repeat("LPOP list"),
 		"pops of a few outliers": repeat("LPOP skewed"),
