@@ -185,7 +185,7 @@ func (v *replicaChecker) Advances(g *statemachine.Group, index, _ uint64, conf *
 // overtake them, as they do on a node with several event loops.
 func (v *replicaChecker) Preempt() {
 	if r := v.preemptions; r != nil && r.IntN(4) == 0 {
-		time.Sleep(upTo(r, time.Millisecond))
+		time.Sleep(upTo(r, time.Millisecond>>r.IntN(6)))
 	}
 }
 

@@ -30,17 +30,17 @@ type pushedAt struct {
 
 func (l *runs) run(ctx context.Context) {
 	l.w.replicaChecker.preemptions = l.w.cfg.random("preemptions")
-	for i := range 4 {
+	for i := range 8 {
 		l.w.newRedisUser(featureRuns, i).start(ctx, l.push)
 	}
 }
 
-// push sends one pipeline. Each beat has its own lists.
+// push sends one pipeline. Each beat has two sets of lists, so that some runs do not conflict.
 func (l *runs) push(ctx context.Context, u *user) {
 	if u.redis.connect(ctx) != nil {
 		return
 	}
-	prefix := fmt.Sprintf("{runs}%d-", time.Since(l.w.began)/beat)
+	prefix := fmt.Sprintf("{runs}%d-%d-", time.Since(l.w.began)/beat, u.rng.IntN(2))
 	expiring := prefix + "expiring"
 	keys := []string{prefix + "a", prefix + "b", expiring}
 	var commands [][]string
