@@ -15,8 +15,8 @@ type parser struct {
 }
 
 // maxParseDepth bounds the parser's recursion. Parentheses and "else if" nest here, but not in the
-// code generator.
-const maxParseDepth = 4 * maxSyntaxDepth
+// code generator. An expression needs more stack than a block, and counts as two levels.
+const maxParseDepth = 4*maxSyntaxDepth + 8
 
 // fail aborts the compilation. The function compile recovers the error.
 func (p *parser) fail(format string, args ...any) {
@@ -27,9 +27,9 @@ func (p *parser) fail(format string, args ...any) {
 	panic(compileError{fmt.Errorf("%s:%d: %s near '%s'", p.chunkName, p.line, message, shortError(p.text))})
 }
 
-// enter starts to read a nested part of the source. The caller must decrement depth afterward.
-func (p *parser) enter() {
-	p.depth++
+// enter starts to read a nested part of the source. The caller must subtract levels afterward.
+func (p *parser) enter(levels int) {
+	p.depth += levels
 	if p.depth > maxParseDepth {
 		p.fail("chunk has too many syntax levels")
 	}
@@ -98,7 +98,7 @@ func (p *parser) atBlockEnd() bool {
 
 // block reads statements, up to the token that ends them.
 func (p *parser) block() (list []*node) {
-	p.enter()
+	p.enter(1)
 	for last := false; !last && !p.atBlockEnd(); {
 		if p.kind != ";" {
 			last = p.kind == "return" || p.kind == "break"

@@ -30,9 +30,9 @@ func (p *parser) expression() *node { return p.expressionAbove(0) }
 
 // expressionAbove reads an expression whose binary operators have a priority above limit.
 func (p *parser) expressionAbove(limit int) *node {
-	p.enter()
+	p.enter(2)
 	e := p.operators(p.operand(), limit)
-	p.depth--
+	p.depth -= 2
 	return e
 }
 

@@ -18,6 +18,7 @@ func TestParser_AcceptsRareForms(t *testing.T) {
 		"return #'a\\\r\nb'",
 		"return 2^-1*6 + -2^2 + 2^2^0 + 2",
 		"return " + strings.Repeat("(", 100_000) + "1" + strings.Repeat(")", 99_999) + " + 2)",
+		"return " + strings.Repeat("-(", maxSyntaxDepth-2) + "3" + strings.Repeat(")", maxSyntaxDepth-2),
 		strings.Repeat("if nil then else ", 20_000) + "return 3 " + strings.Repeat("end ", 20_000),
 	} {
 		if got := evaluate(New(Options{}), source); got != ":3\r\n" {
