@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
@@ -15,21 +16,24 @@ import (
 //	go test -gcflags=-d=checkptr -run '^$' -fuzz FuzzScript
 
 // A sweepCheck holds the two engines, whose machines are reused for all scripts.
-type sweepCheck struct{ normal, swept *Engine }
+type sweepCheck struct {
+	normal, swept *Engine
+	time          time.Duration // Quota.Time
+}
 
 func newSweepCheck() sweepCheck {
 	// A negative base limit keeps meter.measureAt below every usage.
-	c := sweepCheck{New(Options{}), New(Options{MaxMemory: math.MinInt / 2})}
+	c := sweepCheck{normal: New(Options{}), swept: New(Options{MaxMemory: math.MinInt / 2})}
 	c.swept.natives = c.normal.natives // they are constants of the compiled scripts
 	return c
 }
 
 // run returns the reply of s, or "" if s exceeds a quota that also bounds its memory.
-func (sweepCheck) run(t *testing.T, e *Engine, s *Script) string {
+func (c sweepCheck) run(t *testing.T, e *Engine, s *Script) string {
 	w := resp.Writer{Proto: 3}
 	err := e.Run(&w, s, Input{
 		Keys: [][]byte{[]byte("k")}, Args: [][]byte{[]byte("7"), nil}, Call: echo,
-		Quota: &Quota{Steps: 50_000}, MemoryLimit: func(int) int { return 1 << 30 },
+		Quota: &Quota{Steps: 50_000, Time: c.time}, MemoryLimit: func(int) int { return 1 << 30 },
 	})
 	if _, stopped := err.(*StopError); stopped {
 		t.Fatalf("%s\nwas aborted with %v, want a reply or ErrQuota", s.source, err)
@@ -101,6 +105,7 @@ func FuzzScript(f *testing.F) {
 		f.Add(s.script(3), uint64(i), uint16(0x57f))
 	}
 	c := newSweepCheck()
+	c.time = 20 * time.Millisecond // sweeping at every allocation can take quadratic time
 	f.Fuzz(func(t *testing.T, source string, seed uint64, sizes uint16) {
 		c.compare(t, source, sizes)
 		c.compare(t, randomProgram(seed^uint64(len(source))<<32^uint64(sizes)<<48), sizes)
