@@ -52,7 +52,7 @@ func TestInPlaceAttempt_LeavesSortedSetsInTheSameFormAfterARestart(t *testing.T)
 	t.Run("run", func(t *testing.T) {
 		h := harness.New(t, options)
 		conn := h.Connect()
-		// Run the script twice, because the first call has to compile it and therefore runs as a
+		// Run the script twice, because the first call may have to compile it and then runs as a
 		// job.
 		for score := range 2 {
 			const script = `"redis.call('DEL', 'z') redis.call('ZADD', 'z', ARGV[1], ARGV[2])"`

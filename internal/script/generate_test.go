@@ -58,8 +58,8 @@ func (g gen) arithmetic(depth int) string {
 	left := g.arithmetic(depth - 1)
 	operator := g.pick("+", "-", "*", "/", "%")
 	right := g.arithmetic(depth - 1)
-	// Adding 0 turns a divisor of -0 into 0. The engine is known to differ from Redis in the sign
-	// of zero. Dividing by zero would turn that into inf versus -inf, and math.max would then
+	// Adding 0 turns a divisor of -0 into 0. The sign of a constant zero can differ from
+	// Redis. Dividing by zero would turn that into inf versus -inf, and math.max would then
 	// return different values.
 	if operator == "/" {
 		right = "(" + right + " + 0)"

@@ -34,6 +34,9 @@ const (
 	argumentSteps = 4 // per key or argument passed to Lua
 )
 
+// maxShortSource is the length of a script that compiles in about ten microseconds.
+const maxShortSource = 256
+
 // runScript executes "EVAL script numkeys [key...] [arg...]" or a related command, such as EVALSHA
 // or FCALL. The keys in cmd are in their stored form, which includes a database prefix. The script
 // starts out in that database, and sees the keys without the prefix.
@@ -125,7 +128,10 @@ func (ws *workspace) compile(source []byte) (*script.Script, error) {
 	if s := ws.runner.Scripts.FindSource(source); s != nil {
 		return s, nil
 	}
-	if ws.supervisor.beforeSideEffect() != nil || !ws.supervisor.MayContinue(compileSteps*len(source)) {
+	// An in-place attempt, which has a quota, may compile a short script.
+	steps, quota := compileSteps*len(source), ws.scriptInput.Quota
+	paid := quota != nil && len(source) <= maxShortSource && quota.Charge(steps)
+	if !paid && (ws.supervisor.beforeSideEffect() != nil || !ws.supervisor.MayContinue(steps)) {
 		return nil, ws.abortErr
 	}
 	s, err := ws.runner.Scripts.LoadWithin(string(source), ws.scriptInput.Budget)

@@ -97,8 +97,8 @@ type supervisor interface {
 	// checkStop returns an error if a transaction must be aborted before its next command.
 	checkStop() error
 	// beforeSideEffect is called before an action that a rollback cannot undo, such as writing to
-	// the audit log or compiling a script. If it returns an error, the workspace must not perform
-	// the action.
+	// the audit log or compiling a long script. If it returns an error, the workspace must not
+	// perform the action.
 	beforeSideEffect() error
 	// runLua runs a script with workspace.scriptInput. The call argument is the command that invoked it.
 	runLua(w *resp.Writer, s *script.Script, call *request.Command) error
