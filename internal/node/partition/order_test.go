@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -85,11 +87,12 @@ type testRun struct {
 	*task
 	Waiter
 	results []command.Result
-	first   func() // called while the first entry is being applied, unless nil
+	began   atomic.Bool // whether there is a result
+	first   func()      // called while the first entry is being applied, unless nil
 }
 
 func (r *testRun) Result(_ int, result *command.Result) {
-	if len(r.results) == 0 && r.first != nil {
+	if !r.began.Swap(true) && r.first != nil {
 		r.first()
 	}
 	r.results = append(r.results, *result)
@@ -106,6 +109,10 @@ func (f *runFixture) start(now int64, first func(), entries ...[]byte) *testRun 
 			run.Hashes = append(run.Hashes, f.p.Table.Hash(key))
 		})
 		source := command.Source{Hash: run.Hashes[len(run.Hashes)-1]}
+		if ops := f.set.Commands.Summarize(entry); strings.EqualFold(ops[0].Command, "rpush") {
+			source.Spec = f.set.Commands.Lookup([]byte("rpush"))
+			source.Args = resp.Args("rpush", ops[0].Keys[0], "element")
+		}
 		run.Entries = append(run.Entries, RunEntry{Bytes: entry, KeysEnd: len(run.Keys), Source: source})
 	}
 	r.task = startTask(f.T, func() {
@@ -142,6 +149,27 @@ func TestRun_WaitsOnlyForEarlierRunsThatUseItsKeys(t *testing.T) {
 	if first, second := held.results[1].Int, sameKey.results[1].Int; first != 1 || second != 2 {
 		t.Errorf("the increments returned %d and %d in log order, want 1 and 2", first, second)
 	}
+}
+
+// Readers, and writers of other keys, use a stripe while a run waits, so its collection must be stored.
+func TestRun_StoresItsOpenCollectionBeforeItWaits(t *testing.T) {
+	f := newRunFixture(t)
+	args := resp.Args("rpush", f.c, "element")
+	push, err := f.set.Commands.Lookup(args[0]).Encode(command.Begin(nil), args, f.now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, release := f.hold(incr(f.b))
+	waiting := f.start(f.now, nil, push, incr(f.b))
+	suite.Eventually(t, "the push has been applied", waiting.began.Load)
+	stripe, hash := f.p.Table.LockKey([]byte(f.c))
+	found := stripe.Find(hash, []byte(f.c), new(store.Entry))
+	stripe.Unlock()
+	if !found {
+		t.Error("the list is missing although its stripe has been unlocked")
+	}
+	release()
+	waiting.await(t)
 }
 
 func TestLocked_WaitsForTheRunsInFlight(t *testing.T) {
