@@ -1,7 +1,7 @@
 package script
 
-// step executes any instruction except opCall for the running function. Calling a function or a metamethod may move
-// the stack and the frames, after which r and f must not be used.
+// step executes an instruction that interpret has returned, except for opCall. Calling a function or
+// a metamethod may move the stack and the frames, after which r and f must not be used.
 func (L *thread) step(i *instruction) {
 	f := &L.frames[L.depth]
 	p, base := f.fn.proto, f.base
