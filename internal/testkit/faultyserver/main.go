@@ -9,6 +9,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"regexp"
 	"runtime/debug"
 	"time"
 
@@ -34,12 +35,13 @@ func main() {
 // panic's value contains the arguments, as a real one might.
 func injectPanic(dataDir *string) {
 	poison := []byte("poison")
+	applying := regexp.MustCompile(`statemachine\.\(\*Group\)\.Apply|partition\.\(\*Run\)\.apply`)
 	spec := types.Table().Lookup([]byte("HSET"))
 	do := spec.Do
 	spec.Do = func(c *command.Call) {
 		do(c)
 		isPoison := bytes.Equal(c.Args[len(c.Args)-1], poison)
-		if !isPoison || !bytes.Contains(debug.Stack(), []byte("statemachine.(*Group).Apply")) {
+		if !isPoison || !applying.Match(debug.Stack()) {
 			return
 		}
 		// A standalone node applies an entry before it is on disk. Wait for the worst case.
