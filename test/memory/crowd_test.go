@@ -357,7 +357,8 @@ func (c *crowd) checkLimit(after call) {
 	for _, operator := range c.operators {
 		info := memoryInfo(operator)
 		limit := info["buffer_limit"]
-		if c.scene.diagnostic {
+		// Commands that inspect the server, such as ACL LIST, may also use the reserve for operators.
+		if c.scene.diagnostic || after.spec().Access == command.AccessInspect {
 			limit += limit / 4
 		}
 		// A replica must store a reply even if leases have taken the free memory since the write was
