@@ -91,21 +91,24 @@ func TestIncident_NoRoomToDrainANode(t *testing.T) {
 				t.Fatalf("%s returned %v, want a rejection", op, err)
 			}
 		}
-		// Now there is enough memory, but the disk of node 1 is too small.
-		c.setLevel(50)
+		// Now there is enough memory, but the disks are too small. Placement is random, so any of the other
+		// nodes may be the one that has to receive a replica.
 		var free atomic.Uint64
-		free.Store(100 << 10)
-		c.nodes[1].opts.DiskSpace = func(string) (vfs.Space, error) {
-			return vfs.Space{Free: free.Load(), Size: 1 << 30}, nil
+		for _, n := range c.nodes[:3] {
+			n.opts.DiskSpace = func(string) (vfs.Space, error) { return vfs.Space{Free: free.Load(), Size: 1 << 30}, nil }
 		}
-		c.nodes[1].measureVolume()
+		setFreeDisk := func(bytes uint64) {
+			free.Store(bytes)
+			for _, n := range c.nodes[:3] {
+				n.measureVolume()
+			}
+		}
+		setFreeDisk(100 << 10)
+		c.setLevel(50)
 		if err := c.request(wire.AdminRequest{Op: wire.AdminDrain, Node: c.ids[3].String(), Force: true}); err != nil {
 			t.Fatal(err)
 		}
-		healthtest.Incident(t, health.NoRoomForDrain, "of disk space", c.findings(0), func() {
-			free.Store(100 << 20)
-			c.nodes[1].measureVolume()
-		})
+		healthtest.Incident(t, health.NoRoomForDrain, "of disk space", c.findings(0), func() { setFreeDisk(100 << 20) })
 		c.awaitEmpty(3)
 	})
 }
