@@ -95,7 +95,9 @@ func TestIncident_NoRoomToDrainANode(t *testing.T) {
 		// nodes may be the one that has to receive a replica.
 		var free atomic.Uint64
 		for _, n := range c.nodes[:3] {
-			n.opts.DiskSpace = func(string) (vfs.Space, error) { return vfs.Space{Free: free.Load(), Size: 1 << 30}, nil }
+			n.opts.DiskSpace = func(string) (vfs.Space, error) {
+				return vfs.Space{Free: free.Load(), Size: 1 << 30}, nil
+			}
 		}
 		setFreeDisk := func(bytes uint64) {
 			free.Store(bytes)
@@ -108,7 +110,9 @@ func TestIncident_NoRoomToDrainANode(t *testing.T) {
 		if err := c.request(wire.AdminRequest{Op: wire.AdminDrain, Node: c.ids[3].String(), Force: true}); err != nil {
 			t.Fatal(err)
 		}
-		healthtest.Incident(t, health.NoRoomForDrain, "of disk space", c.findings(0), func() { setFreeDisk(100 << 20) })
+		healthtest.Incident(t, health.NoRoomForDrain, "of disk space", c.findings(0), func() {
+			setFreeDisk(100 << 20)
+		})
 		c.awaitEmpty(3)
 	})
 }
