@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"bytes"
 	"math"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -25,7 +27,7 @@ func (c *conn) reserveReply(r *request.Request, out *request.Reply) bool {
 		return true
 	}
 	e := c.engine
-	need := min(e.estimateReply(r, 0), int(e.Live.Current().OutputLimit))
+	need := min(e.estimateReply(r, nil), int(e.Live.Current().OutputLimit))
 	// The estimate cannot see the values that earlier commands are about to write. Such requests must
 	// not deepen an overdraft.
 	if (c.pending > 0 || r.Form == request.Transaction) && e.Buffers.Above(100, 0) {
@@ -64,9 +66,9 @@ func (c *conn) wasExecuted(r *request.Request) bool {
 
 // estimateReply estimates the size of the stored values that a write will return. For example,
 // "SPOP key 10" on a set of 100 members and 5000 bytes is estimated at 500 bytes. The sizes come from
-// this node's replicas, so scripts and keys without a local replica count as zero. ahead is the
-// number of commands that a run executes before r, and whose effects the keys do not show yet.
-func (e *Engine) estimateReply(r *request.Request, ahead int) (bytes int) {
+// this node's replicas, so scripts and keys without a local replica count as zero. If r is to
+// join a run, run holds all of that run's commands, whose effects the keys do not show yet.
+func (e *Engine) estimateReply(r *request.Request, run []request.Command) (bytes int) {
 	for i := range r.Ops {
 		if op := &r.Ops[i]; op.ReturnsOld() {
 			bytes += e.bytesReturned(op.Key, nil)
@@ -88,7 +90,7 @@ func (e *Engine) estimateReply(r *request.Request, ahead int) (bytes int) {
 			continue
 		}
 		wanted := selectionOf(c)
-		wanted.ahead = ahead
+		wanted.run = run
 		for key := range keys.All {
 			n := e.bytesReturned(key, &wanted)
 			bytes += n
@@ -145,21 +147,17 @@ func (e *Engine) bytesReturned(key []byte, c *selection) int {
 		}
 		return bytes
 	case store.KindList, store.KindSorted:
-		measured := min(count, measuredElements)
-		first := 0
+		pops, isKnown := c.earlierPops(key)
+		if !isKnown {
+			return int(entry.Bytes())
+		}
+		first := min(pops*count, elements.Len())
+		measured := min(count, measuredElements, elements.Len()-first)
 		if c.fromEnd {
-			first = elements.Len() - measured
+			first = elements.Len() - first - measured
 		}
 		for i := range measured {
 			bytes += command.ElementBytes(elements.At(first + i))
-		}
-		// Earlier commands may have removed those elements. If they were the same pops, the next is known.
-		if c.ahead > 0 {
-			next := min(c.ahead*count, elements.Len()-1)
-			if c.fromEnd {
-				next = elements.Len() - 1 - next
-			}
-			bytes = max(bytes, measured*max(average, command.ElementBytes(elements.At(next))))
 		}
 		count -= measured
 	}
@@ -189,7 +187,8 @@ type selection struct {
 	count    int  // the argument after COUNT, or the command's default; 0 if there is neither
 	trailing int  // the last argument if it is a count, as in "LPOP key 10", and otherwise 1
 	fromEnd  bool // see popsLast
-	ahead    int  // see estimateReply
+
+	run []request.Command // see estimateReply
 }
 
 func selectionOf(c *request.Command) selection {
@@ -209,6 +208,25 @@ func selectionOf(c *request.Command) selection {
 		s.trailing = parseCount(c.Args[last])
 	}
 	return s
+}
+
+// earlierPops returns the number of commands that pop from key before s in its run. isKnown is false if a
+// different command, such as LTRIM, precedes s on that key, so that s might return any element. A guess
+// would not do, because every entry of the run could return the same huge element.
+func (s *selection) earlierPops(key []byte) (pops int, isKnown bool) {
+	if s.Spec.Kind == command.KindRead { // a short lookup, such as ZSCORE, does not return elements
+		return 0, true
+	}
+	isKey := func(arg []byte) bool { return bytes.Equal(arg, key) }
+	for i := 0; i < len(s.run) && &s.run[i] != s.Command; i++ {
+		if earlier := &s.run[i]; slices.ContainsFunc(earlier.Args[1:], isKey) {
+			if !slices.EqualFunc(earlier.Args, s.Args, bytes.Equal) {
+				return 0, false
+			}
+			pops++
+		}
+	}
+	return pops, true
 }
 
 // countFor returns the number of elements that are requested from a collection of the given kind.

@@ -36,6 +36,7 @@ func connectForRuns(
 func TestRuns_BufferNoMoreRepliesThanSeparateCommands(t *testing.T) {
 	const size = 256 << 10
 	repeat := func(lines ...string) []string { return slices.Repeat(lines, 60/len(lines)) }
+	uncover := []string{"LTRIM rare 3 -1", "INCR n", "INCR n", "INCR n"}
 	for name, pipeline := range map[string][]string{
 		"strings":                repeat("GETEX large"),
 		"transactions":           repeat("MULTI", "INCR n", "GET large", "EXEC"),
@@ -44,6 +45,7 @@ func TestRuns_BufferNoMoreRepliesThanSeparateCommands(t *testing.T) {
 		"pops after a small one": repeat("LPOP list"),
 		"pops of a few outliers": repeat("LPOP skewed"),
 		"moves after a trim":     append([]string{"LTRIM list 1 -1"}, repeat("LMOVE list list LEFT LEFT")...),
+		"an uncovered outlier":   append(uncover, repeat("LMOVE rare rare LEFT LEFT")...),
 		"a renamed string":       append([]string{"RENAME large other"}, repeat("GETEX other")...),
 	} {
 		var buffered [2]int64
@@ -52,14 +54,19 @@ func TestRuns_BufferNoMoreRepliesThanSeparateCommands(t *testing.T) {
 			c.SetLarge("large", size)
 			c.Want(1, "RPUSH list small")
 			c.Want(1, "RPUSH skewed small")
-			for range 12 {
-				c.Do("RPUSH", "list", strings.Repeat("x", size))
-				c.Do("RPUSH", "skewed", strings.Repeat("x", size))
-			}
-			c.Do("RPUSH skewed" + strings.Repeat(" small", 50_000))
+			large, small := strings.Repeat("x", size), slices.Repeat([]string{"small"}, 50_000)
+			c.Want(13, "RPUSH list", slices.Repeat([]string{large}, 12))
+			c.Want(50_013, "RPUSH skewed", slices.Repeat([]string{large}, 12), small)
+			c.Want(50_004, "RPUSH rare a b c", large, small)
 			send(pipeline...)
+			for c.Session.Queue.Open > 0 { // a transaction with a long read runs as a job
+				c.Session.Complete(<-c.Delivered)
+			}
 			charged := c.Harness.Server.Buffers.Used()
 			buffered[i] = int64(c.Discard())
+			if buffered[i] < size {
+				t.Errorf("%s: the replies have only %d bytes, so the pipeline has not run", name, buffered[i])
+			}
 			if charged < buffered[i]-size {
 				t.Errorf("%s: %d bytes of replies are charged to buffer-limit as %d", name, buffered[i], charged)
 			}
