@@ -79,7 +79,7 @@ func TestDurability_MissWaitsOnlyForTheRemovalOfItsKey(t *testing.T) {
 				return versionOf(h, key) != created
 			})
 			writer = connect()
-			// Later removals must not hide that of k.
+			// Later removals must not hide the removal of k.
 			for i := range 100 {
 				writer.BeforeSync(resptest.Inline(fmt.Sprintf("SET lock%d v", i), fmt.Sprintf("DEL lock%d", i)))
 			}
