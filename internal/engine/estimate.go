@@ -219,11 +219,13 @@ func (s *selection) earlierPops(key []byte) (pops int, isKnown bool) {
 	}
 	isKey := func(arg []byte) bool { return bytes.Equal(arg, key) }
 	for i := 0; i < len(s.run) && &s.run[i] != s.Command; i++ {
-		if earlier := &s.run[i]; slices.ContainsFunc(earlier.Args[1:], isKey) {
-			if !slices.EqualFunc(earlier.Args, s.Args, bytes.Equal) {
-				return 0, false
-			}
+		switch earlier := &s.run[i]; {
+		case earlier.Spec.OneKey() && earlier.Spec.Pushes == command.ListPush:
+			// It adds only small elements, and does not uncover any.
+		case slices.EqualFunc(earlier.Args, s.Args, bytes.Equal):
 			pops++
+		case slices.ContainsFunc(earlier.Args[1:], isKey):
+			return 0, false
 		}
 	}
 	return pops, true

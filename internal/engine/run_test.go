@@ -44,6 +44,7 @@ func TestRuns_BufferNoMoreRepliesThanSeparateCommands(t *testing.T) {
 		"pops":                   repeat("RPOP list"),
 		"pops after a small one": repeat("LPOP list"),
 		"pops of a few outliers": repeat("LPOP skewed"),
+		"pops between pushes":    repeat("RPUSH skewed small", "LPOP skewed"),
 		"moves after a trim":     append([]string{"LTRIM list 1 -1"}, repeat("LMOVE list list LEFT LEFT")...),
 		"an uncovered outlier":   append(uncover, repeat("LMOVE rare rare LEFT LEFT")...),
 		"a renamed string":       append([]string{"RENAME large other"}, repeat("GETEX other")...),
