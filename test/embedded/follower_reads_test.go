@@ -114,21 +114,28 @@ func TestFollowerRead_KeysExpireByTheLeadersClock(t *testing.T) {
 
 		// Now the reverse: a key that has expired must be gone, although the follower's clock is
 		// behind.
-		setClock(i, 0)
-		c.Want("+OK", "SET k v PX 20")
-		setClock(i, -time.Hour)
-		time.Sleep(20 * time.Millisecond)
 		tried := func() uint64 { return follower.Facts().Cluster.Reads.ByLevel["linearizable"] }
-		before := tried()
-		c.Want(nil, "GET k")
-		// The follower looks at the key itself, but only the leader can confirm such a recent expiry.
-		if n, served := tried()-before, readsAtFollowers(follower); n == 0 || served != 3 {
-			t.Errorf("the follower tried %d more reads and has served %d, want some and still 3", n, served)
+		// The follower looks at the key itself, but only the leader can confirm such a recent expiry. Now and
+		// then, a periodic entry moves the log time past the expiry first, so the test makes several attempts.
+		const attempts = 10
+		forwarded := false
+		for attempt := 0; attempt < attempts && !forwarded; attempt++ {
+			setClock(i, 0)
+			c.Want("+OK", "SET k v PX 20")
+			setClock(i, -time.Hour)
+			time.Sleep(20 * time.Millisecond)
+			triedBefore, servedBefore := tried(), readsAtFollowers(follower)
+			c.Want(nil, "GET k")
+			forwarded = tried() > triedBefore && readsAtFollowers(follower) == servedBefore
+		}
+		if !forwarded {
+			t.Errorf("the follower forwarded none of %d reads of a key that had just expired", attempts)
 		}
 		time.Sleep(2 * time.Second) // the log time passes the expiry
+		before := readsAtFollowers(follower)
 		c.Want(nil, "GET k")
-		if n := readsAtFollowers(follower); n != 4 {
-			t.Errorf("the follower served %d reads, want 4", n)
+		if n := readsAtFollowers(follower) - before; n != 1 {
+			t.Errorf("the follower served %d more reads, want 1", n)
 		}
 	})
 }
